@@ -79,8 +79,17 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	Default: 3 in 5m.
 
 *forgive* = _TIME_
-	After the group has failed on a node, that node is not eligible to run the group for this long. With 0s, the node stays ineligible until
-	you run *haven clear*. Range: 0s to 8760h. Default: 0s.
+	After the group has failed on a node, haven records the failure, and uses that node only if no other node can run the group. The record
+	expires after this time. With 0s, it lasts until you run *haven clear*, until the group's section is changed, or until the group has run
+	on that node for a minute. Range: 0s to 8760h. Default: 0s.
+
+*give-up* = *yes*|*no*
+	With *no*, a group that has failed on every node is started again on its nodes in turn, with a delay that doubles up to 10s. Each node
+	sends one alert for the whole series. If only a check fails, and moving the group cannot help, the group keeps running with its
+	addresses. A group with *everywhere = yes* is retried when no node without a failure record can run it.
+
+	With *yes*, a failure record excludes its node, and only *haven clear* or *forgive* removes the record. The same applies with
+	*on-failure = stop*, and while any node runs a release before 0.4.0. Default: no.
 
 *exclusive* = *address*|*data*
 	Specifies what must never be active on two nodes at once: only the group's addresses, or also its access to data. Use *address* if it is
@@ -134,8 +143,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *with* = _LIST_
 	Groups that must run on the same node as this group (colocation). Groups that are linked by *with* settings always move together. If
 	group B has *with = A* and A has no *with* setting, A determines where both run: haven follows A's *nodes* and *failback* settings, and
-	any *haven move* of A. If one of the linked groups fails on a node, they all leave that node. A group that you have stopped with
-	*haven stop* is ignored when haven places the groups linked to it.
+	any *haven move* of A. If one of the linked groups fails on a node, they all leave that node. If no node can run all of them, A runs
+	without the groups that have failed, and those are retried on A's node. A group that you have stopped with *haven stop* is ignored when
+	haven places the groups linked to it.
 
 	If group B has *with = A* and A runs on all nodes (*everywhere = yes*), haven places B only on nodes where A has not failed.
 	If B has *everywhere = yes* too, B stops on a node where A has failed. Default: none.

@@ -166,6 +166,14 @@ static void inject_service_fault(struct schedule *s, uint8_t node)
         struct world *w = s->w;
         uint8_t group = (uint8_t)world_random(w, s->c.groups);
 
+        /* A failure that all nodes share, as that of a back end. */
+        if (s->c.failures_persist && world_random(w, 2)) {
+                for (uint8_t i = 0; i < s->c.nodes; i++) {
+                        world_set_service_faults(w, i, (struct service_faults){.start_fails = 1});
+                        world_fail_group(w, i, group);
+                }
+                return;
+        }
         switch (world_random(w, 5)) {
         case 0:
         case 1: world_fail_group(w, node, group); break;

@@ -48,6 +48,18 @@ span schedule_min_tuned_timeout(const struct world_config *c)
         return slow ? span_ms(500) : c->seed % 2 ? TUNING_TIMEOUT_MIN_AT_10_HZ : span_ms(60);
 }
 
+static void adjust_constraints(const struct schedule_options *o, uint64_t kind, struct world_config *c)
+{
+        /* Drop the capacity and `apart` constraints, which could keep the database off the only node with
+         * up-to-date data. */
+        if (c->replicated)
+                c->constraints &= CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER;
+        if (o->dependents && c->everywhere)
+                c->instances = (uint8_t)(1 + kind / 59 % 2);
+        else if (o->dependents && c->groups == 3)
+                c->constraints |= CONSTRAINT_AFTER | CONSTRAINT_RESTART;
+}
+
 struct world_config schedule_generate_world_config(const struct schedule_options *o, uint64_t seed,
                                                    FILE *trace)
 {
@@ -126,15 +138,10 @@ struct world_config schedule_generate_world_config(const struct schedule_options
                 c.uses_epoch = kind / 71 % 4 == 0;
                 c.initial_variant = c.replicated && kind / 73 % 2; /* group0 does not fail back */
         }
+        c.failures_persist = o->recovery;
+        c.old_release = o->recovery ? 0 : c.old_release;
         c.locks = kind / 41 % 4 == 0;
-        /* Drop the capacity and `apart` constraints, which could keep the database off the only node with
-         * up-to-date data. */
-        if (c.replicated)
-                c.constraints &= CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER;
-        if (o->dependents && c.everywhere)
-                c.instances = (uint8_t)(1 + kind / 59 % 2);
-        else if (o->dependents && c.groups == 3)
-                c.constraints |= CONSTRAINT_AFTER | CONSTRAINT_RESTART;
+        adjust_constraints(o, kind, &c);
         if (c.replicated && c.arbiter && c.arbiter->type == CLUSTER_ARBITER_WEAK)
                 /* Removing a node could make the number of nodes even. The weak arbiter would then get a
                  * vote, which is unsafe with replicated data. */

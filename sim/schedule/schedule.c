@@ -109,7 +109,9 @@ static void revert_operator_commands(struct schedule *s)
                 const struct assignment *a = document_find_group_const(&d, world_group_id(g));
                 if (a && a->admin == GROUP_DISABLED)
                         issue_command_and_wait(s, COMMAND_START, g, NODE_NONE);
-                if (a && (a->failed || a->move_target != NODE_NONE))
+                /* Without a command, an `everywhere` group returns only if it has failed on all nodes. */
+                bool needs_clear = !s->c.failures_persist || world_is_everywhere_group(s->w, g);
+                if (a && ((a->failed && needs_clear) || a->move_target != NODE_NONE))
                         issue_command_and_wait(s, COMMAND_CLEAR, g, NODE_NONE);
                 if (a && a->maintenance.on)
                         issue_command_and_wait(s, COMMAND_GROUP_MAINTENANCE_OFF, g, NODE_NONE);
@@ -477,7 +479,10 @@ static void run_fault_phase(struct schedule *s)
         for (uint8_t g = 0; g < single_owner_group_count(s); g++)
                 moves += world_move_count(s->w, g);
         /* Each fault and each flap may move every group twice: away and back. */
-        if (moves - before > single_owner_group_count(s) * 2 * (s->faults + 12 * s->flaps + 2))
+        uint32_t allowed = 2 * (s->faults + 12 * s->flaps + 2);
+        /* A shared failure causes an attempt on every node, and further ones while the delays are short. */
+        allowed += s->c.failures_persist ? s->faults * s->c.nodes : 0;
+        if (moves - before > single_owner_group_count(s) * allowed)
                 report_violation(s, VIOLATION_NEEDLESS_MOVE, "%u moves for %u faults", moves - before,
                                  s->faults);
 }

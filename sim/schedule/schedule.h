@@ -21,6 +21,7 @@ struct schedule_options {
         bool data;                           /* the groups have exclusive data */
         bool copies;                         /* group0 has replicated data wherever that is possible */
         bool replicas;   /* include asynchronous replicas, never-promoted replicas and strict mode */
+        bool recovery;   /* groups fail on all nodes at once, and must return without `haven clear` */
         bool dependents; /* include the settings `restart-with` or `instances` */
         bool migration;  /* group0 is migrated live frequently */
         bool detach;     /* operators detach nodes */

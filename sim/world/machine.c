@@ -71,6 +71,9 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         if (c->constraints & CONSTRAINT_SAME_NODE && g < 2)
                 group->with = 3;
         group->inherits_placement = c->constraints & CONSTRAINT_SAME_NODE && g == 1;
+        group->follows = group->inherits_placement ? 1 : 0;
+        group->gives_up = c->gives_up;
+        group->definition = 1 + file;
         if (c->constraints & CONSTRAINT_APART && g % 2 == 0)
                 group->apart = 5 & ~(1U << g);
         if (c->constraints & CONSTRAINT_AFTER && g == 1)

@@ -98,6 +98,7 @@ struct world_config {
         enum cluster_on_failure on_failure; /* the setting `on-failure` of group0 */
         bool migrates; /* group0 is a guest that supports live migration; requires `exclusive_data` */
         bool fences_after_stop_failure; /* group0 has `on-stop-failure = fence` */
+        bool gives_up;                  /* setting `give-up` */
         bool failures_persist;          /* failure records last until `haven clear` */
         uint64_t founders;              /* bit i: node i is an initial member; 0: all nodes are */
         bool collect_log;               /* collect the event log for world_drain_log() */

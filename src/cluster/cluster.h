@@ -449,6 +449,13 @@ bool cluster_may_have_migrated_away(const struct cluster *c, uint8_t group);
 /* Returns whether this node is restarting resources of the group, as last reported by
  * CLUSTER_EV_RESTARTING. */
 bool cluster_is_group_restarting(const struct cluster *c, uint8_t group);
+/* Returns whether the group has failed on every node that could run it, and haven is retrying it. This stays
+ * true until a retry has run for a minute. */
+bool cluster_is_retrying_group(const struct cluster *c, uint8_t group);
+/* Returns whether this node should keep running the group although a health check fails and no local restart
+ * is left, because moving the group cannot help. `has_passed`: the check has passed since this node took the
+ * group over, so earlier failures on other nodes had another cause. */
+bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t group, bool has_passed);
 /* The instructions for the database (the engine) of one group on this node, which may be the primary or a
  * replica. The caller reads them after each step, and passes the whole structure to the engine if it has
  * changed. */

@@ -223,6 +223,8 @@ bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignmen
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what);
 void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignment *a);
+/* Removes the node's failure record. `why` is for the log. */
+void leader_forget_failure(struct cluster *c, uint8_t g, uint8_t node, const char *why);
 
 /* replication/replication.c */
 static inline bool is_replicated(const struct cluster *c, uint8_t group)

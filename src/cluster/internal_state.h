@@ -142,6 +142,17 @@ struct group_replication {
         } handover;
 };
 
+/* The retries of a failed group (placement/retry.h). */
+struct retry_state {
+        instant due[CLUSTER_NODES_MAX]; /* when each node may try again */
+        /* When a running retry removes its node's failure record; INSTANT_LONG_AGO if none is running. */
+        instant recovered_at[CLUSTER_NODES_MAX];
+        uint8_t doublings;   /* how often the delay has doubled */
+        uint8_t last_node;   /* the node of the latest attempt */
+        uint32_t definition; /* the last known value of cluster_group.definition */
+        uint64_t outdated;   /* the nodes whose failure records date from an earlier definition */
+};
+
 /* Bookkeeping for one group that is kept only in this node's memory, outside the replicated state. It is
  * mostly used by the leader. */
 struct group_bookkeeping {
@@ -174,6 +185,7 @@ struct group_bookkeeping {
         struct epoch failed_migration;
         instant idle_since; /* since when a lock has been unused; LONG_AGO: it is in use */
         struct handback_state handback;
+        struct retry_state retry;
 };
 
 /* What the log last said about a node's ability to write its state file. */

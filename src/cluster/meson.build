@@ -7,7 +7,7 @@ cluster_sources = files(
   'groups/instances.c', 'groups/lock.c', 'groups/maintenance.c', 'groups/migration.c', 'groups/migration_leader.c', 'groups/ownership.c',
   'groups/ownership_adopt.c', 'groups/ownership_event.c', 'groups/reports.c', 'groups/restart_with.c', 'groups/start_order.c',
   'groups/unconfigured.c', 'placement/assignment.c', 'placement/early_probe.c', 'placement/eligibility.c', 'placement/failover_delay.c',
-  'placement/flapping.c', 'placement/leader_decisions.c', 'placement/placement.c', 'placement/what_if.c',
+  'placement/flapping.c', 'placement/leader_decisions.c', 'placement/placement.c', 'placement/retry.c', 'placement/what_if.c',
   'replication/mirror_placement.c', 'replication/mirror_report.c', 'replication/replication.c',
   'replication/handover.c',
   'replication/status_text.c', 'replication/sync_set.c', 'status/explain.c', 'status/queries.c', 'status/quorum_status.c',

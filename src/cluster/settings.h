@@ -45,6 +45,8 @@ struct cluster_group {
         span failback_after; /* delay for FAILBACK_DELAYED */
         /* How long the group stays marked as failed on a node; 0 means until `haven clear`. */
         span forgive_after;
+        bool gives_up;       /* a failure record excludes its node, instead of ranking it last */
+        uint32_t definition; /* digest of the group's section in the configuration; 0 if unknown */
         /* How long the group's processes may stay frozen after a loss of the lease or the network
          * (freeze/freeze.h). With 0, the group is stopped instead of frozen. */
         span freeze_timeout;
@@ -94,8 +96,9 @@ struct cluster_group {
         /* Groups that must run on the same node as this group. The mask may include this group, but never
          * includes a group that runs everywhere. */
         uint64_t with;
-        uint64_t apart; /* groups that never run on the same node as this group */
-        uint64_t after; /* groups that start before this group and stop after it */
+        uint64_t follows; /* the subset of `with` that this group names itself, and thus depends on */
+        uint64_t apart;   /* groups that never run on the same node as this group */
+        uint64_t after;   /* groups that start before this group and stop after it */
         /* The groups that run on all nodes (`everywhere`) and that this group needs on its own node. This
          * group avoids the nodes on which any of them has failed. */
         uint64_t with_everywhere;

@@ -58,6 +58,8 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->failback = failback_map[from->failback];
         to->failback_after = from->failback_after;
         to->forgive_after = from->forgive_after;
+        to->gives_up = from->gives_up;
+        to->definition = from->digest;
         to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
         to->unresumable = config_group_is_unresumable(from);
         to->failover_delay = from->failover_delay;
@@ -101,6 +103,7 @@ static void add_symmetric_constraints(struct cluster_settings *s, uint8_t g, uin
                         s->group[g].with_everywhere |= other;
                 } else if (with & other) {
                         s->group[g].inherits_placement = true;
+                        s->group[g].follows |= other;
                         s->group[g].with |= other;
                         s->group[o].with |= 1ULL << g;
                 }

@@ -165,6 +165,8 @@ struct config_group {
         span restart_window;
         /* Time after which a recorded failure is forgotten; 0 keeps it until `haven clear`. */
         span forgive_after;
+        bool gives_up;   /* The group is not retried on a node that has a failure record. */
+        uint32_t digest; /* Digest of the group's canonical text. Never 0. */
         span freeze_timeout, failover_delay;
         enum exclusive_mode exclusive;
         bool accept_split;

@@ -539,6 +539,18 @@ REMOVALS = [
      "freeze_is_supported(c);", "true;", "failback-flapping-earlier-release"),
     ("new leader: a node that was isolated does not listen first", 47, "src/cluster/consensus/election.c",
      "if (instant_before(c->now, c->listen_until))", "if (false)", "freeze-listens"),
+    ("retry: a failure record excludes its node", "V1", "src/cluster/placement/eligibility.c",
+     "eligibility_is_usable(p) && retry_is_due(c, g, node)", "false", "retry-finds-recovered-node"),
+    ("retry: there is no delay", "V1", "src/cluster/placement/retry.c",
+     "instant_reached(c->now, c->tracking[g].retry.due[node])", "true", "retry-finds-recovered-node"),
+    ("retry: the preferred node is always tried first", "V1", "src/cluster/placement/placement.c",
+     "last ? (size_t)(last - lead->node) + 1 : 0", "last ? 0 : 0", "retry-takes-turns"),
+    ("retry: instances are not retried", "V1", "src/cluster/groups/everywhere.c",
+     "if (retry && cluster_is_retrying_group(c, g))", "if (retry && false)", "retry-everywhere"),
+    ("retry: a changed definition keeps its failures", "V3", "src/cluster/placement/retry.c",
+     "r->outdated = UINT64_MAX;", "r->outdated = 0;", "retry-changed-definition"),
+    ("retry: a failed dependent stops its main group", "V4", "src/cluster/placement/placement.c",
+     "if (!(groups & q->retried))", "if (true)", "retry-dependent"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.

@@ -234,6 +234,21 @@ static bool is_dependency_stopping(const struct cluster *c, uint8_t g)
         return false;
 }
 
+/* Returns whether another node has failed to start the group since this node froze it, while this node cannot
+ * resume it. The frozen processes may be the cause, because they keep their locks on shared files. */
+static bool may_obstruct_successor(const struct cluster *c, uint8_t g)
+{
+        if (!c->ownership[g].not_ready)
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++) {
+                const struct group_report *h = peer_group_report(c, i, g);
+                if (!is_self(c, i) && h->state == OWNERSHIP_NONE && h->start_failed &&
+                    epoch_compare(h->sealed, c->ownership[g].epoch) > 0)
+                        return true;
+        }
+        return false;
+}
+
 const char *freeze_forced_stop_reason(struct cluster *c, uint8_t g)
 {
         const struct group_freeze_state *f = &c->ownership[g].freezing;
@@ -242,6 +257,8 @@ const char *freeze_forced_stop_reason(struct cluster *c, uint8_t g)
                 return "havend is shutting down";
         if (is_dependency_stopping(c, g))
                 return "a group that it depends on is being stopped on this node";
+        if (may_obstruct_successor(c, g))
+                return "another node has failed to start the group, possibly because of the frozen processes";
         if (instant_reached(c->now, instant_add(f->since, c->settings->group[g].freeze_timeout)))
                 return "the group has been frozen for too long (setting 'freeze-timeout')";
         if (f->phase == FREEZE_PENDING &&

@@ -13,6 +13,7 @@
 #include "cluster/groups/policies.h"
 
 #include "cluster/placement/placement.h"
+#include "cluster/placement/retry.h"
 
 /* --- The leader --- */
 
@@ -35,14 +36,15 @@ bool everywhere_may_run_on_all_nodes(const struct assignment *a)
 void everywhere_update_as_leader(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
-        bool renew = a->run_mode != GROUP_EVERYWHERE;
+        bool renew = a->run_mode != GROUP_EVERYWHERE, retry = false;
 
         leader_expire_failures(c, g, a);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = eligibility_of_node(c, g, i);
+                struct group_report h = cluster_group_report(c, i, g);
+                retry |= p == ELIGIBILITY_RETRY && epoch_compare(h.sealed, a->epoch) >= 0;
                 if (p != ELIGIBILITY_OK && p != ELIGIBILITY_DEGRADED)
                         continue;
-                struct group_report h = cluster_group_report(c, i, g);
                 if (h.state == OWNERSHIP_FAILED)
                         failure_policy_apply(c, g, i);
                 else if (failure_policy_fences_failed_stop(c, g, i))
@@ -52,6 +54,10 @@ void everywhere_update_as_leader(struct cluster *c, uint8_t g)
                         leader_record_failure(c, g, i, "failed to start on");
                 else
                         renew |= a->admin == GROUP_ENABLED && needs_new_epoch(&h, a);
+        }
+        if (retry && cluster_is_retrying_group(c, g)) {
+                retry_on_attempt(c, g, a->failed);
+                renew = true;
         }
         if (!renew)
                 return;
@@ -125,9 +131,15 @@ static bool should_run_here(const struct cluster *c, uint8_t g, const struct ass
                 return false;
         if (member_is_unmanaged(&c->state.document.member[self]) || maintenance_is_suspended(c, g))
                 return c->ownership[g].state != OWNERSHIP_NONE;
-        return !c->state.document.member[self].standby && !(a->failed & 1ULL << self) &&
-               !(placement_stopped_groups(c->settings, &c->state.document) & 1ULL << g) &&
-               !eligibility_any_group_failed(c, group->with_everywhere, self) && instances_may_run_here(c, g);
+        if (c->state.document.member[self].standby ||
+            placement_stopped_groups(c->settings, &c->state.document) & 1ULL << g ||
+            eligibility_any_group_failed(c, group->with_everywhere, self))
+                return false;
+        /* All nodes with a failure record retry together. instances_may_run_here() then stops the surplus. */
+        if (retry_is_node_marked_failed(c, g, a, self))
+                return c->ownership[g].state == OWNERSHIP_NONE && !c->state.document.maintenance &&
+                       retry_needs_failed_instances(c, g);
+        return instances_may_run_here(c, g);
 }
 
 /* Returns whether the group may stop on this node now. Otherwise it must wait until the groups that depend on

@@ -77,5 +77,5 @@ bool cluster_is_spare_node_for_group(const struct cluster *c, uint8_t group, uin
                 running += is_running_on(c, group, g->node[i]);
         return g->instances && running >= g->instances &&
                cluster_group_report(c, node, group).state == OWNERSHIP_NONE &&
-               eligibility_of_node(c, group, node) != ELIGIBILITY_FAILED;
+               eligibility_code(eligibility_of_node(c, group, node)) != CODE_MARKED_FAILED;
 }

@@ -14,6 +14,7 @@
 #include "cluster/groups/policies.h"
 
 #include "cluster/freeze/freeze.h"
+#include "cluster/placement/retry.h"
 
 #include <assert.h>
 #include <string.h>
@@ -597,6 +598,7 @@ void ownership_update(struct cluster *c)
                 if (is_lock(c, g))
                         lock_update_local_state(c, g);
                 restart_with_update_restart_flag(c, g);
+                retry_track_definition(c, g);
                 if (c->settings->group[g].everywhere)
                         everywhere_update_local_state(c, g);
                 else

@@ -7,6 +7,7 @@
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"
 #include "cluster/placement/assignment_internal.h"
+#include "cluster/placement/retry.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -74,6 +75,8 @@ void leader_assign_group(struct cluster *c, uint8_t g, uint8_t node, enum placem
         a->owner = node;
         a->owner_boot = node == NODE_NONE ? 0 : cluster_node_boot_count(c, node);
         a->epoch = node == NODE_NONE ? a->epoch : leader_next_epoch(c);
+        if (node != NODE_NONE && a->failed & 1ULL << node)
+                retry_on_attempt(c, g, 1ULL << node);
         migration_begin_if_possible(c, g, a, previous);
         freeze_record_successor(c, g, a,
                                 is_first_successor ? c->tracking[g].handback.former : (struct epoch){0});
@@ -208,6 +211,7 @@ void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const cha
         span forgive = c->settings->group[g].forgive_after;
 
         a->failed |= 1ULL << node;
+        retry_on_new_failure(c, g, node);
         clear_move_target(c, g, node);
         c->tracking[g].failure_expiry[node] = forgive.us ? instant_add(c->now, forgive) : INSTANT_NEVER;
         cluster_log(c, EVENT_GROUP_FAILED, CODE_MARKED_FAILED, c->settings->group[g].name,
@@ -216,7 +220,16 @@ void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const cha
                     what, cluster_node_name(c, node), c->settings->group[g].name, c->settings->group[g].name);
 }
 
-/* Removes the failure records that have expired. */
+void leader_forget_failure(struct cluster *c, uint8_t g, uint8_t node, const char *why)
+{
+        edit_group_assignment(c, g)->failed &= ~(1ULL << node);
+        if (c->settings->group[g].everywhere)
+                everywhere_renew_epoch(c, g);
+        cluster_log(c, EVENT_TRACE, CODE_NONE, c->settings->group[g].name,
+                    "the failure record for %s is removed, because %s", cluster_node_name(c, node), why);
+}
+
+/* Removes the failure records that have expired or no longer apply. */
 void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         span after = c->settings->group[g].forgive_after;
@@ -228,15 +241,10 @@ void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignmen
                 if (due->us == 0)
                         /* An earlier leader recorded the failure, so restart the timer. */
                         *due = instant_add(c->now, after);
-                if (!instant_reached(c->now, *due))
-                        continue;
-                edit_group_assignment(c, g)->failed &= ~(1ULL << i);
-                if (c->settings->group[g].everywhere)
-                        everywhere_renew_epoch(c, g);
-                cluster_log(c, EVENT_TRACE, CODE_NONE, c->settings->group[g].name,
-                            "the failure record for %s has expired; the group no longer avoids that node",
-                            cluster_node_name(c, i));
+                if (instant_reached(c->now, *due))
+                        leader_forget_failure(c, g, i, "it has expired");
         }
+        retry_update_as_leader(c, g, a);
 }
 
 static void back_off_after_conflict(struct cluster *c, uint8_t g, uint8_t node)

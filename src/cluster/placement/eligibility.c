@@ -1,5 +1,6 @@
 /* Determines each node's eligibility for each group, which is the input for placement (placement.h). */
 #include "cluster/cluster_internal.h"
+#include "cluster/placement/retry.h"
 
 /* Returns whether the node is online. This node always is. A peer is online if, within the failure timeout,
  * it has sent a message that proves that it hears this node. */
@@ -37,34 +38,22 @@ bool eligibility_allows_locks(const struct cluster *c, uint8_t node)
                (is_self(c, node) || peer_is_valid_voter(c, node));
 }
 
-static bool has_failed_on(const struct assignment *a, uint8_t node)
-{
-        return a && a->failed & 1ULL << node;
-}
-
 bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, uint8_t node)
 {
-        for (; colocated; colocated &= colocated - 1) {
-                uint32_t id = c->settings->group[__builtin_ctzll(colocated)].id;
-                if (has_failed_on(document_find_group_const(&c->state.document, id), node))
+        for (; colocated; colocated &= colocated - 1)
+                if (retry_has_not_recovered(c, (uint8_t)__builtin_ctzll(colocated), node))
                         return true;
-        }
         return false;
 }
 
-static enum eligibility eligibility_for_group(const struct cluster *c, uint8_t g, const struct assignment *a,
-                                              uint8_t node)
+/* Returns the eligibility of one of the group's nodes, apart from the node's own failure record. */
+static enum eligibility present_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                            uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
         const struct peer_group_status *is = &c->facts[g][node];
         bool self = is_self(c, node);
 
-        if (!is_in_node_list(group, node))
-                return ELIGIBILITY_NOT_LISTED;
-        if (!self && !is->configured)
-                return ELIGIBILITY_UNCONFIGURED;
-        if (has_failed_on(a, node))
-                return ELIGIBILITY_FAILED;
         if (group->on_failure == CLUSTER_ON_FAILURE_STOP && !group->everywhere && a && a->failed &&
             !(a->owner == node && peer_holds_epoch(c, node, g, a->epoch)))
                 return ELIGIBILITY_STOPPED;
@@ -79,6 +68,19 @@ static enum eligibility eligibility_for_group(const struct cluster *c, uint8_t g
                 return copy;
         return (self ? c->ownership[g].degraded : is->report.degraded) ? ELIGIBILITY_DEGRADED
                                                                        : ELIGIBILITY_OK;
+}
+
+static enum eligibility eligibility_for_group(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                              uint8_t node)
+{
+        if (!is_in_node_list(&c->settings->group[g], node))
+                return ELIGIBILITY_NOT_LISTED;
+        if (!is_self(c, node) && !c->facts[g][node].configured)
+                return ELIGIBILITY_UNCONFIGURED;
+        enum eligibility p = present_eligibility(c, g, a, node);
+        if (!retry_is_node_marked_failed(c, g, a, node))
+                return p;
+        return eligibility_is_usable(p) && retry_is_due(c, g, node) ? ELIGIBILITY_RETRY : ELIGIBILITY_FAILED;
 }
 
 enum eligibility eligibility_of_node(const struct cluster *c, uint8_t g, uint8_t node)
@@ -156,6 +158,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
 
         q->settings = c->settings;
         q->document = &c->state.document;
+        q->retried = 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 node[i] = general_eligibility(c, i);
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -165,6 +168,8 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                 const struct assignment *a = document_find_group_hinted(q->document, group->id, g);
                 q->stable[g] = 0;
                 q->provider_holder[g] = settled_provider_holder(c, g, a);
+                q->retried |= (uint64_t)(a && a->failed && retry_is_enabled(c, g)) << g;
+                q->last_tried[g] = c->tracking[g].retry.last_node;
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         q->eligibility[g][i] =
                                 (uint8_t)(node[i] == ELIGIBILITY_OK ? eligibility_for_group(c, g, a, i)

@@ -15,6 +15,7 @@ static const char *const eligibility_texts[] = {
                 "cannot vote, because its state file is missing or invalid, or it has not finished joining the cluster",
         [ELIGIBILITY_UNCONFIGURED] = "the group is not in that node's configuration",
         [ELIGIBILITY_FAILED] = "the group failed there",
+        [ELIGIBILITY_RETRY] = "the group failed there",
         [ELIGIBILITY_STOPPED] =
                 "the group failed on another node and stays stopped (setting 'on-failure = stop')",
         [ELIGIBILITY_COMPANION_FAILED] =
@@ -45,6 +46,7 @@ static const char *const reason_texts[] = {
                 "the first eligible node; groups of lower priority are moved off that node to make room",
         [PLACEMENT_DEGRADED_NODE] =
                 "no healthy node can run the group, so a node with a known problem was chosen",
+        [PLACEMENT_RETRY] = "the group has failed there before, but no better node can run it",
         [PLACEMENT_NO_NODE_READY] =
                 "no node is ready yet; the group starts on the first node that becomes ready",
         [PLACEMENT_NO_CAPACITY] = "no eligible node has capacity for it",
@@ -69,6 +71,7 @@ enum reason_code eligibility_code(enum eligibility p)
                 [ELIGIBILITY_NO_VOTE] = CODE_NODE_NO_VOTE,
                 [ELIGIBILITY_UNCONFIGURED] = CODE_GROUP_NOT_CONFIGURED,
                 [ELIGIBILITY_FAILED] = CODE_MARKED_FAILED,
+                [ELIGIBILITY_RETRY] = CODE_MARKED_FAILED,
                 [ELIGIBILITY_STOPPED] = CODE_MARKED_FAILED,
                 [ELIGIBILITY_COMPANION_FAILED] = CODE_COMPANION_FAILED,
                 [ELIGIBILITY_NOT_LISTED] = CODE_NODE_NOT_LISTED,
@@ -95,12 +98,13 @@ const char *placement_reason_text(enum placement_reason r)
 /* A set of groups that must run on the same node, and are therefore placed together. */
 struct colocation_unit {
         uint64_t groups;
+        uint64_t failed_dependents; /* linked groups that are left out, so that `groups` can run */
         uint8_t main_group;
         uint8_t owner;       /* the node that currently owns these groups, or NODE_NONE */
         uint8_t move_target; /* the target of `haven move`, or NODE_NONE */
         int16_t priority;
         bool in_maintenance; /* a resource of one of the groups is in maintenance */
-        enum { RANK_ELIGIBLE, RANK_DEGRADED, RANK_NOT_READY, RANK_INELIGIBLE } rank;
+        enum { RANK_ELIGIBLE, RANK_DEGRADED, RANK_RETRY, RANK_NOT_READY, RANK_INELIGIBLE } rank;
 };
 
 /* The working state of placement_compute(), which places one set of colocated groups after another. */
@@ -193,10 +197,16 @@ static int eligibility_rank(enum eligibility p)
         case ELIGIBILITY_OK: return RANK_ELIGIBLE;
         case ELIGIBILITY_DEGRADED:
         case ELIGIBILITY_PRIMARY_EXITED: return RANK_DEGRADED;
+        case ELIGIBILITY_RETRY: return RANK_RETRY;
         case ELIGIBILITY_NOT_READY:
         case ELIGIBILITY_PROBING_DATA: return RANK_NOT_READY;
         default: return RANK_INELIGIBLE;
         }
+}
+
+bool eligibility_is_usable(enum eligibility p)
+{
+        return eligibility_rank(p) <= RANK_RETRY;
 }
 
 enum eligibility placement_eligibility_for_groups(const struct placement_query *q, uint64_t unit,
@@ -248,11 +258,46 @@ static uint8_t find_main_group(const struct cluster_settings *s, uint64_t groups
         return lead;
 }
 
-static struct colocation_unit make_colocation_unit(const struct placement_query *q, uint64_t groups)
+/* Returns the groups in `failed` together with those of the linked `groups` that depend on them. */
+static uint64_t with_dependents(const struct cluster_settings *s, uint64_t groups, uint64_t failed)
+{
+        for (uint64_t earlier = 0; failed != earlier;) {
+                earlier = failed;
+                for (uint64_t left = groups; left; left &= left - 1) {
+                        const struct cluster_group *group = &s->group[__builtin_ctzll(left)];
+                        failed |= (group->follows | group->after) & earlier ? left & -left : 0;
+                }
+        }
+        return failed;
+}
+
+/* If no node can run all of the linked `groups`, returns those that have failed and those that depend on them,
+ * provided that some groups remain. A dependent group thus never stops the group that it depends on. */
+static uint64_t find_failed_dependents(const struct placement_query *q, uint64_t groups)
+{
+        uint64_t found = 0;
+
+        if (!(groups & q->retried))
+                return 0;
+        for (uint8_t i = 0; i < q->settings->node_count; i++)
+                if (eligibility_rank(placement_eligibility_for_groups(q, groups, i)) < RANK_RETRY)
+                        return 0;
+        for (uint64_t left = groups & q->retried; left; left &= left - 1) {
+                uint64_t more = found | with_dependents(q->settings, groups, left & -left);
+                if (!(more & BIT(find_main_group(q->settings, groups))))
+                        found = more;
+        }
+        return found;
+}
+
+static struct colocation_unit make_colocation_unit(const struct placement_query *q, uint64_t linked)
 {
         const struct cluster_settings *s = q->settings;
-        struct colocation_unit u = {
-                .groups = groups, .main_group = find_main_group(s, groups), .move_target = NODE_NONE};
+        uint64_t groups = linked & ~find_failed_dependents(q, linked);
+        struct colocation_unit u = {.groups = groups,
+                                    .failed_dependents = linked & ~groups,
+                                    .main_group = find_main_group(s, groups),
+                                    .move_target = NODE_NONE};
         const struct assignment *a = find_assignment(q, u.main_group);
 
         u.owner = a ? a->owner : NODE_NONE;
@@ -350,7 +395,7 @@ static uint8_t failback_target(const struct placement_context *s, const struct c
         const uint8_t *owner_entry = memchr(lead->node, u->owner, lead->node_count);
         uint8_t own = owner_entry ? (uint8_t)(owner_entry - lead->node) : lead->node_count, best = own;
 
-        if (lead->failback == FAILBACK_NEVER || u->in_maintenance)
+        if (lead->failback == FAILBACK_NEVER || u->in_maintenance || u->failed_dependents)
                 return NODE_NONE;
         for (uint8_t i = 0; i < lead->node_count; i++) {
                 uint8_t node = lead->node[i];
@@ -363,6 +408,22 @@ static uint8_t failback_target(const struct placement_context *s, const struct c
                         best = i;
         }
         return best == own ? NODE_NONE : lead->node[best];
+}
+
+/* Returns the next node that may retry the groups, or NODE_NONE. The nodes take turns, so that a preferred
+ * node that keeps failing cannot keep the groups from one that has recovered. */
+static uint8_t find_node_to_retry(const struct placement_context *s, const struct colocation_unit *u)
+{
+        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        const uint8_t *last = memchr(lead->node, s->q->last_tried[u->main_group], lead->node_count);
+
+        for (size_t i = 0, first = last ? (size_t)(last - lead->node) + 1 : 0; i < lead->node_count; i++) {
+                uint8_t node = lead->node[(first + i) % lead->node_count];
+                if (placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_RETRY &&
+                    fits_without_displacing(s, u, node))
+                        return node;
+        }
+        return NODE_NONE;
 }
 
 static struct placement make_placement(uint8_t node, enum placement_reason why)
@@ -406,6 +467,9 @@ static struct placement choose_node(const struct placement_context *s, const str
         node = find_best_node(s, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DEGRADED_NODE);
+        node = u->groups & s->q->retried ? find_node_to_retry(s, u) : NODE_NONE;
+        if (node != NODE_NONE)
+                return make_placement(node, PLACEMENT_RETRY);
         if (u->rank == RANK_NOT_READY && fits_without_displacing(s, u, u->owner))
                 return make_placement(u->owner, PLACEMENT_NO_NODE_READY);
         if (find_best_node(s, u, ELIGIBILITY_OK, always_fits) != NODE_NONE)
@@ -413,6 +477,33 @@ static struct placement choose_node(const struct placement_context *s, const str
         if (find_best_node(s, u, ELIGIBILITY_NOT_READY, always_fits) != NODE_NONE)
                 return make_placement(NODE_NONE, PLACEMENT_NO_NODE_READY);
         return make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
+}
+
+/* Places each group that was left out of the unit on `node`, where the rest of the unit runs, if that node may
+ * run the group and those that it depends on. `node` is NODE_NONE while the rest has no owner or is moving. */
+static void place_failed_dependents(struct placement_context *s, const struct colocation_unit *u,
+                                    uint8_t node, struct placement *ret)
+{
+        uint64_t unusable = 0;
+
+        for (uint64_t left = u->failed_dependents; left; left &= left - 1)
+                if (node == NODE_NONE ||
+                    !eligibility_is_usable(s->q->eligibility[__builtin_ctzll(left)][node]))
+                        unusable |= left & -left;
+        uint64_t usable =
+                u->failed_dependents & ~with_dependents(s->q->settings, u->failed_dependents, unusable);
+        if (usable &&
+            !placement_groups_fit_on_node(s->q, usable, s->placed[node] | s->resident[node], node, NULL))
+                usable = 0;
+        if (usable)
+                s->placed[node] |= usable;
+        for (uint64_t left = u->failed_dependents; left; left &= left - 1) {
+                struct placement *p = &ret[__builtin_ctzll(left)];
+                *p = usable & left & -left ? make_placement(node, PLACEMENT_RETRY)
+                                           : make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
+                p->main_group = (uint8_t)__builtin_ctzll(left);
+                p->unit = left & -left;
+        }
 }
 
 static void place_colocated_groups(struct placement_context *s, const struct colocation_unit *u,
@@ -427,6 +518,7 @@ static void place_colocated_groups(struct placement_context *s, const struct col
                 s->placed[p.to] |= u->groups;
         for (uint64_t left = u->groups; left; left &= left - 1)
                 ret[__builtin_ctzll(left)] = p;
+        place_failed_dependents(s, u, p.to == u->owner ? p.to : NODE_NONE, ret);
 }
 
 /* Places a group that is suspended for maintenance on its current owner, unless that node is offline. The

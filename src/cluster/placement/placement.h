@@ -13,8 +13,8 @@
 #include <string.h>
 
 /* A node's eligibility for a group. Placement chooses a ELIGIBILITY_OK node, or a ELIGIBILITY_DEGRADED node
- * if there is no better one. If all nodes that could run the group are ELIGIBILITY_NOT_READY, the group waits
- * until one of them is ready. */
+ * if there is no better one, and an ELIGIBILITY_RETRY node last. If all nodes that could run the group are
+ * ELIGIBILITY_NOT_READY, the group waits until one of them is ready. */
 enum eligibility {
         ELIGIBILITY_OK,
         ELIGIBILITY_OFFLINE,
@@ -24,6 +24,7 @@ enum eligibility {
         ELIGIBILITY_NO_VOTE,          /* not a valid voter, for example because it has lost its state */
         ELIGIBILITY_UNCONFIGURED,     /* the node's configuration does not have the group */
         ELIGIBILITY_FAILED,           /* the group has failed there; `haven clear` removes the record */
+        ELIGIBILITY_RETRY,            /* the group has failed there, but may try again (retry.h) */
         ELIGIBILITY_STOPPED,          /* the group failed on another node, and has `on-failure = stop` */
         ELIGIBILITY_COMPANION_FAILED, /* an `everywhere` group that this group needs has failed there */
         /* The node is not in the group's list of nodes. Placement can encounter such a node, because it may
@@ -42,6 +43,8 @@ enum eligibility {
 };
 const char *eligibility_text(enum eligibility p);
 enum reason_code eligibility_code(enum eligibility p);
+/* Returns whether placement may assign the group to the node now. */
+bool eligibility_is_usable(enum eligibility p);
 /* Returns whether the node is not ready yet, so that the group can only wait for it. */
 static inline bool eligibility_is_not_ready(enum eligibility p)
 {
@@ -64,6 +67,8 @@ struct placement_query {
         uint64_t stable[CLUSTER_GROUPS_MAX];
         /* per group; bit i: a cloud provider still routes the group's addresses to node i */
         uint64_t provider_holder[CLUSTER_GROUPS_MAX];
+        uint64_t retried;                       /* the groups that have a failure record and allow retries */
+        uint8_t last_tried[CLUSTER_GROUPS_MAX]; /* for those groups, the node of the latest attempt */
 };
 
 enum placement_reason {
@@ -77,6 +82,7 @@ enum placement_reason {
         PLACEMENT_PREFERRED,   /* the first eligible node in order of preference */
         PLACEMENT_DISPLACES_OTHERS, /* as PLACEMENT_PREFERRED, but groups of lower priority must leave */
         PLACEMENT_DEGRADED_NODE,    /* no node is healthy, and a degraded node is better than none */
+        PLACEMENT_RETRY,            /* the group has failed on every node that could run it */
         PLACEMENT_NO_NODE_READY,    /* no node is ready yet; the group stays where it is, or has no owner */
         PLACEMENT_NO_CAPACITY,      /* every eligible node is full, or runs a group that must be kept apart */
         PLACEMENT_NO_ELIGIBLE_NODE,

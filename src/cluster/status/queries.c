@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cluster/append.h"
 #include "cluster/freeze/freeze.h"
+#include "cluster/placement/retry.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -307,7 +308,7 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
         placement_compute(&q, p);
         if (p[g].to == NODE_NONE && replication_explain_if_blocked(c, g, a, r))
                 return GROUP_BLOCKED;
-        if (p[g].to != NODE_NONE) {
+        if (p[g].to != NODE_NONE && p[g].reason != PLACEMENT_RETRY) {
                 if (!explain_address_conflict(c, g, r))
                         set_reason(r, CODE_WAITING_FOR_CAPACITY,
                                    "will start on %s as soon as that node has capacity",
@@ -326,6 +327,13 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                         r, CODE_MARKED_FAILED,
                         "failed on %s and stays stopped (setting 'on-failure = stop'); fix the cause, then run 'haven clear %s'",
                         cluster_node_name(c, (uint8_t)__builtin_ctzll(a->failed)), name);
+                return GROUP_FAILED;
+        }
+        if (cluster_is_retrying_group(c, g)) {
+                set_reason(
+                        r, CODE_MARKED_FAILED,
+                        "failed on every node that could run it; haven keeps trying, and 'haven clear %s' tries at once",
+                        name);
                 return GROUP_FAILED;
         }
         if (a->failed) {
@@ -359,12 +367,11 @@ static enum group_state state_from_report(const struct group_report *h)
 enum group_state cluster_group_state_on_node(const struct cluster *c, uint8_t group, uint8_t node,
                                              instant now)
 {
-        const struct assignment *a = group_assignment(c, group);
         struct group_report h = cluster_group_report(c, node, group);
 
         if (!is_online(c, node, now))
                 return detach_is_group_state_unknown(c, group, node, now) ? GROUP_UNKNOWN : GROUP_STOPPED;
-        return a && a->failed & 1ULL << node ? GROUP_FAILED : state_from_report(&h);
+        return retry_has_not_recovered(c, group, node) ? GROUP_FAILED : state_from_report(&h);
 }
 
 /* Appends "STATE on NODE, NODE". The state is left out if the group has started on all of its nodes. */
@@ -447,8 +454,12 @@ static enum group_state everywhere_group_state(const struct cluster *c, uint8_t 
                 r->code = CODE_STOP_FAILED;
         if (state == GROUP_FAILED) {
                 r->code = CODE_MARKED_FAILED;
-                append_formatted(r->text, sizeof(r->text), "; fix the cause, then run 'haven clear %s'",
-                                 c->settings->group[g].name);
+                if (cluster_is_retrying_group(c, g))
+                        append_formatted(r->text, sizeof(r->text), "; haven keeps trying");
+                else
+                        append_formatted(r->text, sizeof(r->text),
+                                         "; fix the cause, then run 'haven clear %s'",
+                                         c->settings->group[g].name);
         }
         return state;
 }

@@ -5,6 +5,7 @@
 #include "config/output/line_iterator.h"
 #include "config/output/print_internal.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -101,6 +102,21 @@ static void compute_membership_digests(struct config *c)
         c->arbiter_digest = (uint32_t)(vote ^ vote >> 32);
 }
 
+/* Computes the digest of each group from its section in the canonical text. */
+static void digest_groups(struct config *c)
+{
+        const char *end = c->text;
+
+        for (size_t g = 0; g < c->group_count; g++) {
+                const char *begin = strstr(end, "\ngroup ");
+                assert(begin);
+                end = strstr(begin, "\n}\n");
+                assert(end);
+                uint64_t hash = fnv64(FNV64_OFFSET_BASIS, begin, (size_t)(end - begin));
+                c->group[g].digest = (uint32_t)(hash ^ hash >> 32) | 1;
+        }
+}
+
 void config_compute_digests(struct config *c)
 {
         size_t size = 0;
@@ -112,6 +128,7 @@ void config_compute_digests(struct config *c)
         fclose(to);
         c->digest = digest_text(c->text);
         compute_membership_digests(c);
+        digest_groups(c);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)
                         if (config_director_of(&c->group[g].resource[r]))

@@ -1,6 +1,7 @@
 /* The rows of the settings table for a group section. See schema.h for the columns. */
 #include "config/node_attributes.h"
 #include "config/resource/mirror.h"
+#include "config/resource/replicas.h"
 #include "config/schema/schema.h"
 
 #include "base/text.h"
@@ -49,6 +50,9 @@ const struct config_setting schema_group_settings[] = {
         {"group", "forgive", &value_type_span, .offset = GROUP_OFFSET(forgive_after), .min = 0,
          .max = 365 * DAY, .default_value = "0s",
          .help = "time after which a recorded failure is cleared; 0s is never"},
+        {"group", "give-up", &value_type_optional_bool, .offset = GROUP_OFFSET(gives_up),
+         .default_value = "no", .original_default = "",
+         .help = "whether a group that has failed on every node stays stopped"},
         {"group", "exclusive", &value_type_choice, .choices = schema_exclusive_modes,
          .offset = GROUP_OFFSET(exclusive), .default_value = "address",
          .help = "whether only virtual IPs or also data access must be limited to one node"},

@@ -122,6 +122,11 @@ struct core {
                 uint8_t passed_checks; /* bit i: the group's check i has passed since the group was started */
                 /* bit i: an alert has reported check i as down, and none has reported its recovery yet */
                 uint8_t down_checks;
+                uint8_t passed_on_node; /* as `passed_checks`, but a local restart does not reset it */
+                bool restarted;         /* the group was restarted locally since this node took it over */
+                /* bit i: the group keeps running although check i is down, because moving it cannot help */
+                uint8_t tolerated_checks;
+                bool retry_alerted; /* an alert has reported a failure in the present series of retries */
                 /* an alert has reported the group as down, and none has reported its recovery yet */
                 bool down_alerted;
                 /* The client that waits for `haven restart GROUP RESOURCE`, or NULL. */
@@ -248,6 +253,10 @@ void core_remove_leftover_vips(struct core *core);
  * report its failure again. Used when that failure was ignored the first time, for example during
  * maintenance. */
 void core_checks_restart_failed(struct core *core, int group);
+/* Forgets the tolerated failures of checks that a reload has removed or replaced. */
+void core_checks_update_tolerated(struct core *core, int group);
+/* Ends the silence about a group's retries once they are over, and reports the recovery. */
+void core_update_retry_alerts(struct core *core, int group);
 
 /* group/mirror.c */
 /* Tells the resource engine, for each mirrored directory, which node to replicate from. */

@@ -183,9 +183,9 @@ void engine_on_lease_expired(struct engine *e, int group)
         resource_group_on_lease_expired(group_at(e, group));
 }
 
-void engine_on_check_failed(struct engine *e, int group, const char *text)
+bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep)
 {
-        resource_group_on_check_failed(group_at(e, group), text);
+        return resource_group_on_check_failed(group_at(e, group), text, keep);
 }
 
 void engine_set_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted)

@@ -195,8 +195,8 @@ void engine_freeze_group(struct engine *e, int group);
  * `warm = yes`. */
 void engine_enable_early_release(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
- * group in place, or reports ENGINE_FAILED if no restart is allowed. */
-void engine_on_check_failed(struct engine *e, int group, const char *text);
+ * group in place, or reports ENGINE_FAILED if no restart is allowed. With `keep`, a group that cannot be restarted keeps running instead of failing, and the result is true. */
+bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep);
 /* Begins to check whether another host answers for the group's virtual IPs (the duplicate address probe).
  * Call this function when the group might soon be started here with `probe`, so that the start does not have
  * to wait for the check. */

@@ -112,7 +112,7 @@ static void compute_running_nodes(struct cluster_model *p, struct prove_scenario
 
 static void place_until_stable(struct cluster_model *p, struct prove_scenario *c)
 {
-        struct placement_query q;
+        struct placement_query q = {0};
         struct placement turn[CLUSTER_GROUPS_MAX];
 
         c->quorum = has_quorum(p);

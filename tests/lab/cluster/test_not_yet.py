@@ -94,7 +94,7 @@ def test_a_server_that_listens_some_seconds_after_its_start(cluster):
 
 
 def test_a_server_that_never_listens_is_given_up_in_the_end(cluster):
-    c = cluster(arbiter="none", service=None, groups=[slow_group(3600, "2s")])
+    c = cluster(arbiter="none", service=None, groups=[slow_group(3600, "2s").replace("restart =", "give-up = yes  restart =")])
     c.start()
     c.wait_status(lambda s: s["groups"][0]["state"] == "failed", "it failed on both")
     assert [e["text"] for e in c["alpha"].events() if e["kind"] == "check-down" and "connection refused" in e["text"]]

@@ -300,6 +300,33 @@ enum engine_check_result core_get_group_check_result(void *user, const char *gro
         return all;
 }
 
+/* While a failed check is tolerated, the node reports that it is degraded, so that the leader moves the group
+ * to any better node that appears. */
+static void set_tolerated_checks(struct core *core, int group, uint8_t checks, const char *text)
+{
+        bool changed = !checks != !core->started[group].tolerated_checks;
+
+        core->started[group].tolerated_checks = checks;
+        if (changed)
+                core_report_eligibility(core, group, text);
+}
+
+static void on_check_down(struct core *core, int group, uint8_t check_bit, const char *text)
+{
+        const struct group_runtime *r = &core->started[group];
+        char message[CLUSTER_TEXT_SIZE];
+        /* If the last restart has helped, another one probably helps too. The retry provides it. */
+        bool restart_helps = r->restarted && r->passed_checks & check_bit;
+        bool keep = !restart_helps && cluster_keeps_group_despite_check(core->cluster, (uint8_t)group,
+                                                                        r->passed_on_node & check_bit);
+
+        if (!engine_on_check_failed(core->engine, group, text, keep))
+                return;
+        text_format(message, sizeof(message), "%s; the group keeps running, because no better node exists",
+                    text);
+        set_tolerated_checks(core, group, r->tolerated_checks | check_bit, message);
+}
+
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
@@ -317,6 +344,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         if (!check || !result->changed)
                 return;
         const struct config_group *g = &core->config->group[group];
+        uint8_t bit = (uint8_t)(1U << (check - g->check));
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         if (g->everywhere)
                 engine_announce_addresses(core->engine, group);
@@ -325,8 +353,10 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 core_log_event(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text);
                 break;
         case CHECK_STATE_UP:
-                core->started[group].passed_checks |= (uint8_t)(1U << (check - g->check));
+                core->started[group].passed_checks |= bit;
+                core->started[group].passed_on_node |= bit;
                 log_check_change(core, group, (int)(check - g->check), true, text);
+                set_tolerated_checks(core, group, core->started[group].tolerated_checks & ~bit, text);
                 break;
         case CHECK_STATE_DOWN:
                 /* A refused connection can mean that the server is still starting. Any other failure counts
@@ -337,7 +367,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                         break;
                 }
                 log_check_change(core, group, (int)(check - g->check), false, text);
-                engine_on_check_failed(core->engine, group, text);
+                on_check_down(core, group, bit, text);
                 break;
         }
 }
@@ -391,6 +421,7 @@ static void start_group_checks(struct core *core, int group)
                          result.state == CHECK_STATE_UP)
                         core->started[group].passed_checks |= (uint8_t)(1U << i);
         }
+        core->started[group].passed_on_node |= core->started[group].passed_checks;
 }
 
 static void stop_group_checks(struct core *core, int group)
@@ -399,6 +430,7 @@ static void stop_group_checks(struct core *core, int group)
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
                 checker_stop_check(core->checker, g->check[i].id);
+        set_tolerated_checks(core, group, 0, "the group's checks have ended");
 }
 
 void core_checks_restart_failed(struct core *core, int group)
@@ -442,6 +474,13 @@ void core_checks_reload(struct core *core, const struct config *old)
                     (core->config->group[g].everywhere &&
                      cluster_holds_group(core->cluster, core->config->group[g].id)))
                         start_group_checks(core, (int)g);
+}
+
+void core_checks_update_tolerated(struct core *core, int group)
+{
+        if (core->started[group].tolerated_checks &&
+            core_get_group_check_result(core, core->config->group[group].name) == ENGINE_CHECKS_PASS)
+                set_tolerated_checks(core, group, 0, "the group's checks pass");
 }
 
 /* --- Reports from the engine --- */
@@ -522,6 +561,8 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         case ENGINE_STARTED:
                 if (!core->started[r->group].adopted)
                         core_record_group_start(core, r->group);
+                core->started[r->group].passed_on_node = 0;
+                core->started[r->group].restarted = false;
                 start_group_checks(core, r->group);
                 core->started[r->group].down_alerted = false;
                 core->started[r->group].down_checks = 0;
@@ -575,6 +616,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 /* Restart the health checks, because their results describe the resource before its
                  * restart. */
                 core_record_group_start(core, r->group);
+                core->started[r->group].restarted = true;
                 stop_group_checks(core, r->group);
                 start_group_checks(core, r->group);
                 log_group_restarted(core, r);

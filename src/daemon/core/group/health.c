@@ -55,7 +55,7 @@ bool core_health_is_eligible(const struct core *core, int group)
         return !core->unhealthy && !group_set_contains(&core->unable, id) &&
                !group_set_contains(&core->lagging, id) && !group_set_contains(&core->disk_full, id) &&
                !group_set_contains(&core->outdated, id) && !group_set_contains(&core->reads_primary, id) &&
-               !core_drill_is_running(core, id);
+               !core->started[group].tolerated_checks && !core_drill_is_running(core, id);
 }
 
 void core_report_eligibility(struct core *core, int group, const char *text)
@@ -179,6 +179,8 @@ void core_health_update(struct core *core)
                 if (!failed && group_set_contains(&marks->failed, id))
                         core_problems_recheck(core);
                 group_set_update(&marks->failed, id, failed);
+                core_checks_update_tolerated(core, g);
+                core_update_retry_alerts(core, g);
                 const struct problem *p = find_disqualifying_problem(core, g);
                 if (group_set_contains(&marks->disqualified, id) == (p != NULL))
                         continue;

@@ -435,9 +435,34 @@ int core_watch_reload(struct core *core)
         return error;
 }
 
+/* Returns whether the alert only repeats that a group is being retried. Of a series of retries, a node reports
+ * the first failure and the recovery. */
+static bool is_repeated_retry_alert(struct core *core, unsigned on, const char *subject)
+{
+        int group = config_find_group(core->config, subject);
+
+        if (group < 0 || !(on & (ALERT_DOWN | ALERT_UP | ALERT_MOVED)) ||
+            !cluster_is_retrying_group(core->cluster, (uint8_t)group))
+                return false;
+        bool repeated = core->started[group].retry_alerted;
+        core->started[group].retry_alerted |= on == ALERT_DOWN;
+        return repeated;
+}
+
+void core_update_retry_alerts(struct core *core, int group)
+{
+        if (!core->started[group].retry_alerted || cluster_is_retrying_group(core->cluster, (uint8_t)group))
+                return;
+        core->started[group].retry_alerted = false;
+        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self, instant_now()) ==
+            GROUP_STARTED)
+                core_raise_alert(core, ALERT_UP, cluster_log_event_type_name(EVENT_GROUP_STARTED),
+                                 core->config->group[group].name, "has recovered after repeated failures");
+}
+
 void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
 {
-        if (core->monitoring)
+        if (core->monitoring && !is_repeated_retry_alert(core, on, subject))
                 alert_queue_notify_subscribers(core->monitoring->alert_queue, on, kind, subject, text, NULL);
 }
 

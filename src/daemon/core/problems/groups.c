@@ -141,7 +141,12 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
                                   state == GROUP_FAILED ? "has" : "is", cluster_group_state_name(state),
                                   to->node[0] ? " on " : "", to->node, reason->text[0] ? ": " : "",
                                   reason->text);
-        if (failed)
+        if (failed && cluster_is_retrying_group(core->cluster, (uint8_t)group))
+                problem_set_remedy(
+                        p,
+                        "fix the cause ('haven events --all %s' shows it); haven keeps trying, and 'haven clear %s' tries at once",
+                        to->group, to->group);
+        else if (failed)
                 problem_set_remedy(
                         p, "fix the cause ('haven events --all %s' shows it), then run 'haven clear %s'",
                         to->group, to->group);
@@ -301,6 +306,13 @@ static void raise_enabled_group_problems(const struct core *core, int group, con
                 /* Without a lease, this node's view of the group may be outdated. The cause is already listed
                  * as the problem no-quorum. */
                 return;
+        else if (state != GROUP_STARTED && is_transient_state(state, reason.code) &&
+                 cluster_is_retrying_group(core->cluster, (uint8_t)group))
+                /* The problem lasts through the attempts, so that it causes one alert. */
+                raise_group_state_problem(
+                        core, group, GROUP_FAILED,
+                        &(struct state_reason){CODE_MARKED_FAILED, "failed on every node that could run it"},
+                        to);
         else if (state != GROUP_STARTED)
                 raise_group_state_problem(core, group, state, &reason, to);
         else if (g->replicated && a)

@@ -28,7 +28,7 @@ void resource_group_freeze(struct resource_group *g);
 void resource_group_enable_early_release(struct resource_group *g);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
 bool resource_group_is_restarting(const struct resource_group *g);
-void resource_group_on_check_failed(struct resource_group *g, const char *text);
+bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool keep);
 void resource_group_renew_lease(struct resource_group *g);
 void resource_group_on_lease_expired(struct resource_group *g);
 /* Begins the work that can precede the start, such as duplicate address probes. */

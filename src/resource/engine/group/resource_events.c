@@ -31,9 +31,8 @@ static bool is_less_preferred(const struct resource_group *g)
         return false;
 }
 
-/* Counts one restart against the limit of the group's `restart` setting. Returns false if the limit has
- * already been reached within its time window. */
-static bool consume_restart_attempt(struct resource_group *g)
+/* Returns whether the group's `restart` setting allows another restart within its time window. */
+static bool has_restart_left(struct resource_group *g)
 {
         instant now = instant_now();
         size_t old = 0;
@@ -44,10 +43,7 @@ static bool consume_restart_attempt(struct resource_group *g)
         g->restart_count -= old;
         if (old > 0)
                 memmove(g->restarts, g->restarts + old, g->restart_count * sizeof(*g->restarts));
-        if (g->restart_count >= (size_t)g->restart_max)
-                return false;
-        g->restarts[g->restart_count++] = now;
-        return true;
+        return g->restart_count < (size_t)g->restart_max;
 }
 
 void group_abandon_start_or_recovery(struct resource_group *g)
@@ -72,10 +68,11 @@ static void begin_recovery(struct resource_group *g, size_t from, bool permanent
                 group_send_report(g, ENGINE_RESOURCE_FAILED, text);
                 return;
         }
-        if (permanent || !consume_restart_attempt(g)) {
+        if (permanent || !has_restart_left(g)) {
                 group_abandon_start_or_recovery(g);
                 return;
         }
+        g->restarts[g->restart_count++] = instant_now();
         g->recover_from = g->state == GROUP_UP || from < g->recover_from ? from : g->recover_from;
         group_set_state(g, GROUP_RECOVERING);
         g->recovering = true;
@@ -271,18 +268,21 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
 
 /* Restarts the group's resources after a failed health check. Restarting addresses cannot repair a service,
  * so the restart begins with the first resource that is not an address. */
-void resource_group_on_check_failed(struct resource_group *g, const char *text)
+bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool keep)
 {
         size_t i = 0;
 
         if (group_maintenance_defers_recovery(g, 0))
-                return;
+                return false;
         g->untouched_by_reload = false;
         if (g->state != GROUP_UP || !g->was_fully_started || group_is_migrating(g))
-                return; /* The group is already being recovered, moved or stopped. */
+                return false; /* The group is already being recovered, moved or stopped. */
         while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)
                 i++;
+        if (keep && !g->ignores_failures && (i == g->count || !has_restart_left(g)))
+                return true;
         text_copy(g->reason, sizeof(g->reason), text);
         begin_recovery(g, i, i == g->count);
         group_run_state_machine(g);
+        return false;
 }

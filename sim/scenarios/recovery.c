@@ -1,0 +1,187 @@
+/* Scenarios in which a group fails on all of its nodes, and must return without a command. */
+#include "scenarios/scenario.h"
+
+enum { ALPHA, BETA, GAMMA };
+
+/* The longest delay between two attempts on one node, and the time for a start. */
+#define RECOVERY_TIME span_s(11)
+
+static void set_starts_failing(struct scenario_context *s, unsigned nodes)
+{
+        for (uint8_t node = 0; node < 3; node++)
+                world_set_service_faults(s->w, node,
+                                         (struct service_faults){.start_fails = nodes >> node & 1});
+}
+
+/* Makes the group fail where it runs, while no node can start it. */
+static void fail_everywhere(struct scenario_context *s, uint8_t group, span length)
+{
+        scenario_run_for_fraction_of(s, span_ms(100));
+        set_starts_failing(s, 7);
+        world_reset_stats(s->w);
+        for (uint8_t node = 0; node < 3; node++)
+                world_fail_group(s->w, node, group);
+        scenario_run_for(s, length);
+}
+
+static uint64_t failure_records(struct scenario_context *s, uint8_t group)
+{
+        const struct cluster *leader = world_node_cluster(s->w, world_leader(s->w));
+
+        return document_find_group_const(cluster_document(leader), world_group_id(group))->failed;
+}
+
+static void expect_served(struct scenario_context *s, uint8_t group, uint64_t nodes)
+{
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect(s, world_nodes_that_served(s->w, group) == nodes,
+                        "group%u was served by the nodes %#x", group,
+                        (unsigned)world_nodes_that_served(s->w, group));
+}
+
+static void test_one_node_recovers(struct scenario_context *s)
+{
+        uint8_t node = (uint8_t)(s->seed % 3);
+
+        fail_everywhere(s, 0, span_s(30 + (int64_t)s->seed % 10));
+        scenario_expect(s, world_start_count(s->w, 0) <= 21, "the group was started %u times",
+                        world_start_count(s->w, 0));
+        set_starts_failing(s, 7 & ~(1U << node));
+        expect_served(s, 0, 1U << node);
+        scenario_expect_holder(s, 0, node);
+}
+
+static void test_records_prevent_failback(struct scenario_context *s)
+{
+        fail_everywhere(s, 0, span_s(3));
+        set_starts_failing(s, 1U << ALPHA | 1U << GAMMA);
+        expect_served(s, 0, 1U << BETA);
+        set_starts_failing(s, 0);
+        scenario_run_for(s, span_s(61));
+        scenario_expect_holder(s, 0, BETA);
+        scenario_expect(s, failure_records(s, 0) == (1U << ALPHA | 1U << GAMMA),
+                        "the failure records are wrong");
+        world_power_off(s->w, BETA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_other_holder(s, 0, BETA);
+}
+
+static void test_nodes_take_turns(struct scenario_context *s)
+{
+        fail_everywhere(s, 0, span_s(3));
+        for (uint8_t node = ALPHA; node <= BETA; node++)
+                world_set_service_faults(
+                        s->w, node, (struct service_faults){.start_fails = 1, .start_delay = span_s(12)});
+        scenario_run_for(s, span_s(15));
+        world_set_service_faults(s->w, GAMMA, (struct service_faults){0});
+        scenario_run_for(s, span_s(15));
+        expect_served(s, 0, 1U << GAMMA);
+}
+
+static void test_last_node_keeps_crashing(struct scenario_context *s)
+{
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, GAMMA, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        for (int i = 0; i < 4; i++) {
+                world_reset_stats(s->w);
+                world_fail_group(s->w, ALPHA, 0);
+                scenario_run_for(s, span_s(3));
+                scenario_expect(s, world_nodes_that_served(s->w, 0) == 1U << ALPHA,
+                                "no restart after crash %d", i);
+        }
+}
+
+static void test_group_stays_down(struct scenario_context *s)
+{
+        fail_everywhere(s, 0, span_s(3));
+        set_starts_failing(s, 0);
+        expect_served(s, 0, 0);
+        scenario_issue_command(s, COMMAND_CLEAR, 0, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_changed_definition(struct scenario_context *s)
+{
+        world_fail_group(s->w, ALPHA, 0);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, failure_records(s, 0) == 1U << ALPHA, "the failure was not recorded");
+        for (uint8_t node = 0; node < 3; node++)
+                world_configure_node(s->w, node, 1, true);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, failure_records(s, 0) == 0, "the failure of the old definition is still recorded");
+}
+
+static void test_all_instances_return(struct scenario_context *s)
+{
+        fail_everywhere(s, 2, span_s(30));
+        scenario_expect(s, world_start_count(s->w, 2) <= 27, "the group was started %u times",
+                        world_start_count(s->w, 2));
+        set_starts_failing(s, 0);
+        scenario_run_for(s, RECOVERY_TIME);
+        for (uint8_t node = 0; node < 3; node++)
+                scenario_expect(s, world_node_runs_group(s->w, node, 2), "group2 is missing on node %u",
+                                node);
+}
+
+static void test_limited_instances_return(struct scenario_context *s)
+{
+        fail_everywhere(s, 2, span_s(5));
+        set_starts_failing(s, 0);
+        scenario_run_for(s, RECOVERY_TIME);
+        world_reset_stats(s->w);
+        scenario_run_for(s, RECOVERY_TIME);
+        int running = 0;
+        for (uint8_t node = 0; node < 3; node++)
+                running += world_node_runs_group(s->w, node, 2);
+        scenario_expect(s, running == 2 && world_start_count(s->w, 2) == 0,
+                        "%d instances run, after %u more starts", running, world_start_count(s->w, 2));
+}
+
+/* group1 depends on group0, and fails wherever it runs. */
+static void test_dependent_fails_everywhere(struct scenario_context *s)
+{
+        for (int i = 0; i < 3; i++) {
+                world_fail_group(s->w, world_group_holder(s->w, 1), 1);
+                if (i < 2)
+                        scenario_run_for(s, span_s(1));
+        }
+        uint8_t node = world_group_holder(s->w, 0);
+        world_reset_stats(s->w);
+        set_starts_failing(s, 7);
+        scenario_run_for(s, span_s(20));
+        set_starts_failing(s, 0);
+        expect_served(s, 1, 1U << node);
+        scenario_expect(s, world_time_without_service(s->w, 0).us == 0, "group1 has interrupted group0");
+}
+
+#define RECOVERY_CONFIG(...)                                                                                 \
+        {                                                                                                    \
+                .nodes = 3, .failures_persist = true, __VA_ARGS__                                            \
+        }
+
+const struct scenario scenarios_recovery[] = {
+        {"retry-finds-recovered-node", "a group that has failed everywhere is retried, at a limited rate",
+         RECOVERY_CONFIG(), test_one_node_recovers},
+        {"retry-database", "a database that has failed everywhere is retried",
+         RECOVERY_CONFIG(.replicated = 1), test_last_node_keeps_crashing},
+        {"retry-keeps-records", "a failure record prevents a failback, but not a failover", RECOVERY_CONFIG(),
+         test_records_prevent_failback},
+        {"retry-takes-turns", "slow failures on preferred nodes do not keep a group from a recovered node",
+         RECOVERY_CONFIG(), test_nodes_take_turns},
+        {"retry-last-node", "a group that keeps crashing on the last node is started again",
+         RECOVERY_CONFIG(), test_last_node_keeps_crashing},
+        {"retry-give-up", "with 'give-up', a group that has failed everywhere waits for 'haven clear'",
+         RECOVERY_CONFIG(.gives_up = true), test_group_stays_down},
+        {"retry-old-release", "beside an earlier release, a group that has failed everywhere is not retried",
+         RECOVERY_CONFIG(.old_release = 1U << GAMMA), test_group_stays_down},
+        {"retry-changed-definition", "a changed definition discards the failure records", RECOVERY_CONFIG(),
+         test_changed_definition},
+        {"retry-everywhere", "an 'everywhere' group that has failed on all nodes returns on all nodes",
+         RECOVERY_CONFIG(.groups = 3, .everywhere = true), test_all_instances_return},
+        {"retry-instances", "a group with 'instances' returns with that number of instances",
+         RECOVERY_CONFIG(.groups = 3, .everywhere = true, .instances = 2), test_limited_instances_return},
+        {"retry-dependent", "a dependent group that fails everywhere does not stop the group that it follows",
+         RECOVERY_CONFIG(.constraints = CONSTRAINT_SAME_NODE), test_dependent_fails_everywhere},
+        {0}};
