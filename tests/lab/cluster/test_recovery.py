@@ -146,3 +146,26 @@ def test_a_frozen_service_releases_its_lock_when_the_successor_fails_to_start(la
     c.wait_group("web", "alpha")
     lab.cut(c.machine("alpha"), "front")
     c.wait_group("web", "beta")
+
+
+@pytest.mark.parametrize("removed_first", [False, True], ids=["corrected", "removed-and-added"])
+def test_a_corrected_interface_name_makes_the_nodes_eligible(lab, cluster, removed_first):
+    web = group_text("web", NODES, lab.floating())
+    c = cluster(timing=CALM, service=None, groups=[web, group_text("other", NODES, lab.floating(112))])
+    good = c.text
+
+    def reload(text):
+        c.reconfigure(text)
+        for node in c.nodes.values():
+            node.haven("reload")
+
+    c.reconfigure(good.replace(web, web.replace("device = front", "device = ens18")))
+    c.start(wait=False)
+    for node in c.nodes.values():
+        wait_for(lambda: "waiting for interface ens18" in node.log(), 30, node.log)
+    c.wait_group("other")
+    if removed_first:
+        reload(good.replace(web, ""))
+    reload(good)
+    c.wait_group("web", "alpha")
+    c.move_when_fit("web", "beta")

@@ -287,7 +287,12 @@ void core_health_open(struct core *core, const struct config *old)
 {
         const struct config_node *n = &core->config->node[core->self];
         int before = old ? config_find_node(old, n->name) : -1;
+        struct group_id_set *marks[] = {&core->unable, &core->outdated, &core->disk_full, &core->lagging,
+                                        &core->reads_primary};
 
+        /* A group that is configured again later must not inherit the conditions of its predecessor. */
+        for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
+                prune_removed_groups(core->config, marks[i]);
         for (size_t i = 0; before >= 0 && core->checker && i < old->node[before].check_count; i++) {
                 uint32_t id = old->node[before].check[i].id;
                 if (!find_node_check(n, id))

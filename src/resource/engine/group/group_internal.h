@@ -238,6 +238,9 @@ void group_apply_queued_reload(struct resource_group *g);
 /* Gives up starting or recovering the group (resource_events.c). If the group was never fully started, its
  * resources are stopped again. Otherwise the recovery is marked as failed, and `g->reason` is reported. */
 void group_abandon_start_or_recovery(struct resource_group *g);
+/* These two return whether any of the group's present resources has reported that condition. */
+bool group_is_ineligible(const struct resource_group *g);
+bool group_is_less_preferred(const struct resource_group *g);
 /* The event callback for resource_new(). `user` is the group. */
 void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text);
 /* Returns true if this node is the target of a switchover, and a resource still has to catch up on its data

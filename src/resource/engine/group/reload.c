@@ -340,24 +340,6 @@ const char *resource_group_restart_resource(struct resource_group *g, size_t ind
 
 /* ---- Applying a reload ---- */
 
-static bool is_less_preferred(const struct resource_group *g)
-{
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->less_preferred)
-                        return true;
-        return false;
-}
-
-/* Returns true if a resource of type `kind` makes this node ineligible. RESOURCE_NONE matches any type. */
-static bool has_ineligible_resource(const struct resource_group *g, enum resource_type_id kind)
-{
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ineligible &&
-                    (kind == RESOURCE_NONE || g->resource[i]->config.kind == kind))
-                        return true;
-        return false;
-}
-
 int resource_group_reload(struct resource_group *g, const struct config_group *config)
 {
         struct resource *old[RESOURCES_MAX], *list[RESOURCES_MAX] = {NULL};
@@ -382,8 +364,8 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 changed = changed || fresh[i];
                 apply_settings_without_restart(list[i], &config->resource[i]);
         }
-        bool was_ineligible = has_ineligible_resource(g, RESOURCE_FILESYSTEM);
-        bool was_lesser = is_less_preferred(g);
+        bool was_ineligible = group_is_ineligible(g);
+        bool was_lesser = group_is_less_preferred(g);
         bool disruptive = replace_resource_list(g, list, fresh, count);
         resource_group_mark_maintenance(g);
         changed = changed || g->stop_queue_count > 0;
@@ -397,10 +379,10 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 begin_reloading(g);
         if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->stop_queue_count > 0))
                 group_probe_for_strays(g);
-        if (was_ineligible && !has_ineligible_resource(g, RESOURCE_NONE))
+        if (was_ineligible && !group_is_ineligible(g))
                 group_send_report(g, ENGINE_ELIGIBLE,
-                                  "a reload has replaced the file system that could not be mounted");
-        if (was_lesser && !is_less_preferred(g))
+                                  "a reload has replaced the resource that could not run here");
+        if (was_lesser && !group_is_less_preferred(g))
                 group_send_report(
                         g, ENGINE_PREFERENCE_RESTORED,
                         "this node has its normal priority for the group again, because a reload has replaced the resource that had a problem");

@@ -15,7 +15,7 @@ static size_t find_resource_index(const struct resource_group *g, const struct r
         return i;
 }
 
-static bool is_ineligible(const struct resource_group *g)
+bool group_is_ineligible(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ineligible)
@@ -23,7 +23,7 @@ static bool is_ineligible(const struct resource_group *g)
         return false;
 }
 
-static bool is_less_preferred(const struct resource_group *g)
+bool group_is_less_preferred(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->less_preferred)
@@ -241,14 +241,14 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
         case RESOURCE_EV_STOP_FAILED: on_stop_failed(g, r, text); break;
         case RESOURCE_EV_INELIGIBLE: group_send_report(g, ENGINE_INELIGIBLE, message); break;
         case RESOURCE_EV_ELIGIBLE:
-                if (is_ineligible(g))
+                if (group_is_ineligible(g))
                         group_report_info(g, r->config.kind, message);
                 else
                         group_send_report(g, ENGINE_ELIGIBLE, message);
                 break;
         case RESOURCE_EV_PREFERENCE_LOWERED: group_send_report(g, ENGINE_PREFERENCE_LOWERED, message); break;
         case RESOURCE_EV_PREFERENCE_RESTORED:
-                if (!is_less_preferred(g))
+                if (!group_is_less_preferred(g))
                         group_send_report(g, ENGINE_PREFERENCE_RESTORED, message);
                 break;
         case RESOURCE_EV_STRAY: group_on_stray_resource(g, r); break;
