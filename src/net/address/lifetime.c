@@ -157,8 +157,7 @@ void vip_lifetime_refresh(struct address *a, instant now)
 int vip_lifetime_adopt(struct address *a, instant now)
 {
         struct vip_manager *t = a->manager;
-        const struct local_address *here =
-                interfaces_find_address(&t->interfaces, address_effective_ifindex(a), &a->ip);
+        const struct local_address *here = vip_find_own_entry(a, address_effective_ifindex(a));
 
         if (!can_extend_lifetime(a) || !here || here->valid_s == NETLINK_INFINITE_LIFETIME ||
             !vip_should_yield(t))

@@ -28,7 +28,7 @@ def start_cluster(cluster):
 
 
 def add_entries(machine):
-    machine.run("ip", "address", "add", FOUR + "/32", "dev", "front")
+    machine.run("ip", "address", "add", FOUR + "/32", "dev", "front", "noprefixroute")
     machine.run("ip", "address", "add", FOUR + "/25", "dev", "other", "noprefixroute")
     machine.run("ip", "address", "add", SIX + "/128", "dev", "other")
 

@@ -483,6 +483,18 @@ static void release_removes_entries_of_other_programs(void **state)
         check_and_remove_unrelated_entries();
 }
 
+static void entry_without_prefix_route_is_not_taken_for_the_own_one(void **state)
+{
+        struct lab *lab = *state;
+
+        want(lab, "10.9.0.111/24", "v0");
+        address_acquire(lab->address, false, in_s(60));
+        here("ip addr add 10.9.0.111/32 dev v0 noprefixroute");
+        uv_run(&lab->loop, UV_RUN_NOWAIT);
+        assert_int_equal(address_release(lab->address), 0);
+        assert_false(here_is("ip addr | grep -q 10.9.0.111"));
+}
+
 static void release_removes_ipv6_entry_with_other_prefix_length(void **state)
 {
         struct lab *lab = *state;
@@ -606,6 +618,7 @@ int main(void)
                 LAB_TEST(releasing_leaves_the_hosts_own_address),
                 LAB_TEST(the_supervisor_removes_without_a_loop),
                 LAB_TEST(release_removes_entries_of_other_programs),
+                LAB_TEST(entry_without_prefix_route_is_not_taken_for_the_own_one),
                 LAB_TEST(release_removes_ipv6_entry_with_other_prefix_length),
                 LAB_TEST(release_keeps_link_local_address_of_other_link),
                 LAB_TEST(cleanup_removes_entries_of_other_programs),
