@@ -273,6 +273,31 @@ def test_a_disk_that_is_used_stays_whatever_the_file_says(pair, rows):
     pair.wait_in_step(owner)
 
 
+def test_a_replica_that_was_promoted_by_hand_does_not_take_over(pair, rows):
+    """The primary fails at the same time, so the replica is still recorded as synchronous."""
+    owner, other = pair.roles()
+    there = pair.guests[other]
+    rows.wait_more(pair.story)
+    there.run("pkill -STOP -x haven-data")
+    pair.guests[owner].kill()
+    there.run(WRITE_ALONE % "by-hand", timeout=120)
+    there.run("pkill -CONT -x haven-data")
+
+    def decided():
+        return pair.status(other)["state"] == "started" or "--accept-loss" in pair.haven(other, "status", check=False).stdout
+    wait_for(decided, 120, pair.story, 0.5)
+    assert pair.status(other)["state"] != "started"
+    pair.guests[owner].boot()
+    pair.start(owner)
+    pair.wait_on(owner)
+    pair.wait_in_step(owner)
+    rows.wait_more(pair.story)
+    rows.check()
+    pair.guests[owner].run("! dd if=/dev/drbd0 bs=4k skip=5000 count=8 iflag=direct | grep -q ^by-hand$")
+    if LVM:
+        there.run("lvremove -y -S 'origin = files' vg0")  # the snapshot of what was written there
+
+
 def write_beside(pair, rows, there, text):
     """Against haven, which stands still meanwhile: both nodes have then written, each alone."""
     there.run(WRITE_ALONE % text, timeout=120)

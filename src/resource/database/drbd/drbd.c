@@ -137,6 +137,24 @@ static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
         return blank >= 0;
 }
 
+/* Handles a data generation that has begun without the peer. That is normal on the last primary, and on a
+ * secondary whose primary has lost its disk. Otherwise the device was promoted outside haven, and may have
+ * lost acknowledged writes (replication rule K7). Returns true if the generation is legitimate. */
+static bool accept_new_generation(struct data_context *d, const struct drbd_engine *m)
+{
+        const struct data_persistent_state *p = &d->persistent;
+
+        if (p->unproven)
+                return false;
+        if (m->stayed_secondary || epoch_compare(p->led, p->epoch) >= 0 ||
+            d->desired.begin != DATA_START_VERIFIED)
+                return true;
+        data_log_event(d, "this replica was promoted outside haven, so it cannot take over until it has been "
+                          "resynchronized");
+        data_invalidate_replica(d);
+        return false;
+}
+
 static void check_and_save_data_generation(struct data_context *d, struct drbd_engine *m,
                                            const uint64_t generation[static DRBD_GENERATION_COUNT])
 {
@@ -146,6 +164,11 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
         uint64_t remembered = strtoull(d->persistent.note, NULL, 16);
         char text[DATA_ENGINE_NOTE_SIZE];
 
+        /* DRBD keeps the identifier at which the nodes parted in the second place. */
+        if (remembered != 0 && generation[0] != remembered && generation[1] == remembered)
+                whole |= accept_new_generation(d, m);
+        m->stayed_secondary = !m->state.primary;
+        m->wrote_alone = generation[1] != 0;
         m->never_synced = generation[0] == DRBD_GENERATION_JUST_CREATED;
         m->data_outdated = !whole && remembered != 0;
         for (size_t i = 0; i < DRBD_GENERATION_COUNT; i++)

@@ -12,10 +12,29 @@
 /* A replica keeps trying to connect for this long without a current cluster state, which is enough for an
  * election and too short for an operator's choice. */
 #define STALE_STATE_GRACE_MS 5000
+/* Time for the peer to complete its promotion after this node has left the synchronous set. */
+#define PEER_PROMOTION_MS 10000
 
 static uint64_t peer_bit(const struct drbd_engine *m)
 {
         return m->setup.peer == DATA_NO_NODE ? 0 : UINT64_C(1) << m->setup.peer;
+}
+
+static void track_exclusion(const struct data_context *d, struct drbd_engine *m)
+{
+        if (d->desired.owner != m->setup.peer || (d->desired.set >> d->settings.self & 1) != 0)
+                m->excluded_since = 0;
+        else if (m->excluded_since == 0 || !epoch_equal(m->excluded_epoch, d->desired.epoch))
+                m->excluded_since = data_now_ms();
+        m->excluded_epoch = d->desired.epoch;
+}
+
+/* Returns true if DRBD could take this node's invalid data for the newer data, and overwrite the peer's. Once
+ * the peer has been promoted alone, DRBD reports a split brain instead, which the peer wins. */
+static bool might_overwrite_peer(const struct data_context *d, const struct drbd_engine *m)
+{
+        return d->persistent.unproven && m->wrote_alone && m->state.connection != DRBD_CONNECTED &&
+               (m->excluded_since == 0 || data_now_ms() < m->excluded_since + PEER_PROMOTION_MS);
 }
 
 static void refresh_device_state(struct data_context *d, struct drbd_engine *m)
@@ -30,6 +49,10 @@ static void refresh_device_state(struct data_context *d, struct drbd_engine *m)
                 m->detach_deadline = data_now_ms() + DETACH_TIMEOUT_MS;
         m->handler.split_brain &= m->state.connection != DRBD_CONNECTED;
         m->attached = m->state.exists && (m->attached || m->state.disk >= DRBD_DISK_INCONSISTENT);
+        /* After a promotion outside haven, the data is unknown until its generation has been read again. */
+        if (m->state.primary && m->stayed_secondary && !d->promoting)
+                m->probed = false, m->probe_next = 0;
+        m->stayed_secondary &= !m->state.primary;
         if (m->state.primary)
                 drbd_snapshot_forget(d);
 }
@@ -84,7 +107,8 @@ struct drbd_desired_state drbd_build_desired_state(const struct data_context *d,
                 .no_fence_request = m->suspended_since != 0 &&
                                     data_now_ms() - m->suspended_since > FENCE_REQUEST_TIMEOUT_MS,
                 .may_fail_writes = d->desired.lost,
-                .stay_disconnected = goal == DATA_GOAL_REPLICA && must_stay_disconnected(d, m),
+                .stay_disconnected = goal == DATA_GOAL_REPLICA &&
+                                     (must_stay_disconnected(d, m) || might_overwrite_peer(d, m)),
                 .discard_local_writes = m->handler.split_brain && m->setup.peer != DATA_NO_NODE &&
                                         d->desired.owner == m->setup.peer,
                 .in_sync_set = goal == DATA_GOAL_REPLICA && d->desired.committed &&
@@ -226,6 +250,7 @@ void drbd_inspect_device(struct data_context *d)
         m->stale_since = !d->desired.stale ? 0 : m->stale_since != 0 ? m->stale_since : data_now_ms();
         drbd_handler_accept_requests(&m->handler);
         refresh_device_state(d, m);
+        track_exclusion(d, m);
         if (m->state_valid) {
                 reply_to_fence_requests(d, m);
                 report_device_state(d, m);
@@ -238,6 +263,7 @@ void drbd_inspect_device(struct data_context *d)
         /* If the data is usable, report the new epoch to the cluster even before the promotion. DRBD may
          * refuse the promotion until the cluster has removed the peer from the synchronous set. */
         if (d->observed.role != DATA_ROLE_PRIMARY && d->observed.data == DATA_REPLICA_UNVERIFIED &&
-            has_valid_primary_epoch(d))
+            has_valid_primary_epoch(d) &&
+            (!d->persistent.unproven || d->desired.begin != DATA_START_VERIFIED))
                 d->observed.epoch = d->desired.epoch;
 }
