@@ -50,7 +50,8 @@ if mariadb.found()
                      'mariadb/config/network.c', 'mariadb/config/option_files.c', 'mariadb/config/readiness.c', 'mariadb/config/validate.c',
                      'mariadb/replication/binlog.c', 'mariadb/replication/gtid.c', 'mariadb/replication/peer.c',
                      'mariadb/replication/primary.c', 'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c',
-                     'mariadb/replication/strict_mode.c', 'mariadb/replication/history.c', 'mariadb/outside_run.c'),
+                     'mariadb/replication/strict_mode.c', 'mariadb/replication/history.c', 'mariadb/replication/fetch.c',
+                     'mariadb/outside_run.c'),
     'dependencies': [child_blocking, data_ipc, sodium, mariadb.as_system()],
   }}
   # Clones the data to a node that has none.

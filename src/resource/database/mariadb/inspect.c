@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "resource/database/mariadb/outside_run.h"
+#include "resource/database/mariadb/replication/fetch.h"
 #include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/replication/strict_mode.h"
 #include "resource/database/mariadb/saved_state.h"
@@ -525,6 +526,7 @@ void maria_inspect(struct data_context *d)
                 peers = ~UINT64_C(0);
         else if (d->desired.goal == DATA_GOAL_REPLICA && d->desired.owner != DATA_NO_NODE)
                 peers = UINT64_C(1) << d->desired.owner;
+        peers |= maria_fetch_update_survivors(d);
         maria_poll_peers(d, peers & ~(UINT64_C(1) << d->settings.self));
         maria_readiness_check(d);
 }

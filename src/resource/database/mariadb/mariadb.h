@@ -123,6 +123,7 @@ struct maria_peer {
         uint64_t local_position;
         uint32_t behind_seconds;
         bool is_receiving;
+        bool querying_survivor; /* The pending query is for replication/fetch.c. */
         /* ID of the replica's replication connection to the local server, and the time at which it was first
          * seen. */
         uint64_t connection_id, connected_at;
@@ -233,6 +234,14 @@ struct maria_engine {
                 uint32_t server_id;
                 char recovery_id[MARIA_RECOVERY_ID_SIZE];
         } primary;
+        /* State of replication/fetch.c during the promotion in `epoch`. */
+        struct maria_fetch {
+                struct epoch epoch;
+                uint64_t awaited, deadline;
+                uint8_t source; /* The most advanced replica, or DATA_NO_NODE. `target` is its position. */
+                struct gtid_set target;
+                bool begun;
+        } fetch;
         char recovery_id[MARIA_RECOVERY_ID_SIZE]; /* Recovery ID of the local data. */
         /* The primary's recovery ID that last caused a full copy. */
         char cloned_recovery_id[MARIA_RECOVERY_ID_SIZE];
@@ -472,6 +481,11 @@ void maria_events_enable(struct data_context *d);
 enum data_step_result maria_step_as_primary(struct data_context *d);
 /* Implements data_engine.step_as_replica() (replication/replica.c). */
 enum data_step_result maria_step_as_replica(struct data_context *d);
+/* Returns true if `node` is the configured replication source. */
+bool maria_replicates_from(const struct data_context *d, uint8_t node);
+/* Starts to replicate from `node`, which deletes the relay log. Replication must be stopped. Returns false and
+ * sets `sql_error` on failure. */
+bool maria_change_source(struct data_context *d, uint8_t node, const char *user, uint32_t delay);
 /* Sets the status text of a replica whose designated primary (d->desired.owner) is not yet known to accept
  * writes. Returns DATA_STEP_PENDING. */
 enum data_step_result maria_wait_for_promotion(struct data_context *d);

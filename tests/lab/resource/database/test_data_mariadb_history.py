@@ -151,6 +151,28 @@ def test_a_write_just_before_the_failover_prevents_the_promotion(group):
     beta.until("is the primary", role="leader", epoch=g.epoch)
 
 
+@pytest.mark.parametrize("origin", ["primary", "local write"])
+def test_the_new_primary_fetches_only_what_the_other_replica_got_from_the_primary(group, origin):
+    g, alpha, beta, gamma = start(group, "gamma")
+    wait_compared(g, beta)
+    beta.want("follow")
+    beta.until("has stopped receiving", text="read-only; waiting for a primary")
+    if origin == "primary":
+        session = alpha.connect("root", "")
+        session._execute_command(3, "insert into shop.orders values (2)")  # COM_QUERY; never acknowledged
+        wait_orders(gamma, [1, 2])
+    alpha.kill()
+    if origin == "local write":
+        gamma.ask(DELETE)
+    g.give(beta)
+    beta.until("is the primary", role="leader", epoch=g.epoch)
+    for node in beta, gamma:
+        wait_orders(node, [1, 2] if origin == "primary" else [1])
+    if origin == "primary":
+        g.join(gamma)
+        assert_never_copied(gamma)
+
+
 def test_a_domain_that_the_new_primary_never_received_is_not_taken_for_a_deleted_one(group):
     g, alpha, beta, gamma = start(group, "gamma")
     wait_compared(g, gamma)
@@ -160,11 +182,10 @@ def test_a_domain_that_the_new_primary_never_received_is_not_taken_for_a_deleted
     session._execute_command(3, "insert into shop.orders values (2)")  # COM_QUERY; never acknowledged
     wait_orders(gamma, [1, 2])
     alpha.kill()
-    beta.start()
+    beta.start()  # it does not know the last primary's server_id, and so fetches nothing
     g.give(beta)
     beta.until("is the primary", role="leader", epoch=g.epoch)
-    kept = [row[0] for row in beta.ask("select id from shop.orders order by id")]
-    wait_orders(gamma, kept)
+    wait_orders(gamma, [1])
 
 
 @pytest.mark.parametrize("before, after", [("stop", signal.SIGTERM), ("stop", signal.SIGKILL), ("stop", None),

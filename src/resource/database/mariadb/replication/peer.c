@@ -3,6 +3,7 @@
  * The primary asks its replicas how much they have received. A replica asks the primary whether it may
  * acknowledge commits, and holds a user lock on the primary for as long as it requests a copy of the data. */
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/fetch.h"
 #include "resource/database/mariadb/replication/history.h"
 
 #include "base/text.h"
@@ -142,13 +143,18 @@ static void send_peer_query(struct data_context *d, struct maria_peer *p, bool o
         bool listens = m->needs_clone && data_job_is_running(d);
         int failed = 0;
 
+        p->querying_survivor = owner && d->desired.goal == DATA_GOAL_PRIMARY;
+        owner = owner && !p->querying_survivor;
         p->querying_events = owner && m->config.event_scheduler && data_now_ms() >= p->events_next &&
                              d->observed.role == DATA_ROLE_REPLICA && m->lock_conn == NULL;
         p->querying_clone_end = owner && !p->querying_events && m->clone_end.file[0] != '\0' &&
                                 !m->clone_end.answered && p == &m->peer[m->clone_end.owner];
         p->querying_settings = owner && !p->querying_events && !p->querying_clone_end && p->is_primary &&
                                m->state.slave.io_connected && data_now_ms() >= p->settings_next;
-        if (p->querying_settings)
+        if (p->querying_survivor)
+                text_copy(question, sizeof(question),
+                          "select @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied");
+        else if (p->querying_settings)
                 text_copy(question, sizeof(question), MARIA_SETTINGS_SQL);
         else if (p->querying_events)
                 text_copy(question, sizeof(question), "select db, name, status from mysql.event");
@@ -214,7 +220,12 @@ static void handle_query_result(struct data_context *d, struct maria_peer *p, MY
                 disconnect_peer(p);
                 return;
         }
-        if (p->querying_settings) {
+        if (p->querying_survivor) {
+                if (row != NULL)
+                        maria_fetch_store_position(d, (uint8_t)(p - m->peer),
+                                                   maria_column_value(result, row, "written"),
+                                                   maria_column_value(result, row, "applied"));
+        } else if (p->querying_settings) {
                 if (m->state.slave.io_connected)
                         maria_compare_settings(d, (uint8_t)(p - m->peer), result);
                 p->settings_next = data_now_ms() + SETTINGS_QUERY_INTERVAL_MS;
@@ -263,6 +274,8 @@ bool maria_peer_needs_fast_poll(const struct data_context *d, uint8_t node)
         const struct maria_engine *m = d->engine_state;
         uint64_t bit = UINT64_C(1) << node;
 
+        if ((m->fetch.awaited & bit) != 0)
+                return true;
         if (d->observed.role != DATA_ROLE_PRIMARY)
                 return node == d->desired.owner &&
                        ((!m->use_semisync && !data_is_asynchronous_replica(d)) || !m->peer[node].is_primary);

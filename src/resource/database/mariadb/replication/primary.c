@@ -1,6 +1,7 @@
 /* The primary role of the MariaDB engine: promotes a replica, and controls which replica must acknowledge
  * commits. */
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/fetch.h"
 #include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/replication/strict_mode.h"
 #include "resource/database/mariadb/saved_state.h"
@@ -245,6 +246,8 @@ static enum data_step_result end_replication_for_promotion(struct data_context *
 
         if (!s->configured && !m->relay_lost)
                 return DATA_STEP_DONE;
+        if (maria_fetch_is_receiving(d))
+                return DATA_STEP_PENDING;
         if (s->io_running) {
                 if (!maria_stop_io_thread(m)) {
                         data_set_status(d, "cannot stop replication: %s", m->sql_error);
@@ -261,6 +264,8 @@ static enum data_step_result end_replication_for_promotion(struct data_context *
                 data_set_status(d, "applying the relay log");
                 return DATA_STEP_PENDING;
         }
+        if (maria_fetch_begin(d))
+                return DATA_STEP_PENDING;
         if (m->relay_lost && !maria_preserve_relay_log(d))
                 return DATA_STEP_FAILED;
         if (maria_execute(m, "stop slave")) {

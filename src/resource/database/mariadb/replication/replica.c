@@ -53,17 +53,41 @@ static const char *trusted_ca(const struct data_context *d)
         return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
 }
 
+bool maria_replicates_from(const struct data_context *d, uint8_t node)
+{
+        const struct maria_engine *m = d->engine_state;
+        const struct maria_slave_status *s = &m->state.slave;
+
+        return s->configured && strcmp(s->host, d->settings.node[node].address) == 0 &&
+               s->port == get_node_port(d, node);
+}
+
+/* Certificate verification is set explicitly: from 11.4 on, a replica verifies by default, but during a
+ * rolling upgrade an older primary may have no certificate. */
+bool maria_change_source(struct data_context *d, uint8_t node, const char *user, uint32_t delay)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        char ca[2 * DATA_PATH_SIZE + 4];
+
+        maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
+        return maria_execute(
+                       m,
+                       "change master to master_host = '%s', master_port = %u, master_user = '%s',"
+                       " master_password = '%s', master_use_gtid = slave_pos, master_connect_retry = 1,"
+                       " master_heartbeat_period = 1, master_ssl = 1, master_ssl_verify_server_cert = %d,"
+                       " master_ssl_ca = %s, master_delay = %u",
+                       d->settings.node[node].address, get_node_port(d, node), user, m->password,
+                       d->settings.tls == DATA_TLS_VERIFY, ca, delay) &&
+               maria_execute(m, "start slave");
+}
+
 /* Configures and starts replication from the primary. Parallel replication is enabled, because a single
- * thread waits for the disk after each transaction and falls behind concurrent clients. Certificate
- * verification is set explicitly: from 11.4 on, a replica verifies by default, but during a rolling upgrade
- * an older primary may have no certificate. */
+ * thread waits for the disk after each transaction and falls behind concurrent clients. */
 static enum data_step_result start_replication(struct data_context *d, const char *user)
 {
         struct maria_engine *m = maria_get_engine(d);
         const struct data_node *owner = &d->settings.node[d->desired.owner];
-        char ca[2 * DATA_PATH_SIZE + 4];
 
-        maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
         /* Reconfiguring replication deletes the relay log. If that log may have unapplied transactions, wait
          * until the new primary has been promoted, because until then the log may be their only copy. */
         if ((m->relay_lost || m->relay_pending || data_is_asynchronous_replica(d) ||
@@ -88,14 +112,7 @@ static enum data_step_result start_replication(struct data_context *d, const cha
             maria_execute(m, "set global rpl_semi_sync_slave_enabled = %d", m->use_semisync) &&
             maria_execute(m, "set global server_id = %u", maria_random_id()) &&
             maria_execute(m, "set global slave_parallel_threads = %u", m->config.parallel_threads) &&
-            maria_execute(m,
-                          "change master to master_host = '%s', master_port = %u, master_user = '%s',"
-                          " master_password = '%s', master_use_gtid = slave_pos, master_connect_retry = 1,"
-                          " master_heartbeat_period = 1, master_ssl = 1, master_ssl_verify_server_cert = %d,"
-                          " master_ssl_ca = %s, master_delay = %u",
-                          owner->address, get_node_port(d, d->desired.owner), user, m->password,
-                          d->settings.tls == DATA_TLS_VERIFY, ca, d->desired.delay) &&
-            maria_execute(m, "start slave")) {
+            maria_change_source(d, d->desired.owner, user, d->desired.delay)) {
                 m->sql_restarts = 0;
                 m->relay_lost = m->relay_pending = m->divergence_saved = false;
                 m->change_master_at = data_now_ms();
@@ -316,8 +333,7 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
             !s->io_running)
                 return maria_wait_for_promotion(d);
         choose_replication_account(d, user);
-        bool same = s->configured && strcmp(s->host, d->settings.node[d->desired.owner].address) == 0 &&
-                    s->port == get_node_port(d, d->desired.owner);
+        bool same = maria_replicates_from(d, d->desired.owner);
         if (maria_is_delayed_replica(d) &&
             ((!s->io_running && !s->sql_running) || !is_replication_config_current(d, user)))
                 return start_replication(d, user);
