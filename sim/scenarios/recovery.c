@@ -69,7 +69,7 @@ static void test_records_prevent_failback(struct scenario_context *s)
 static void test_nodes_take_turns(struct scenario_context *s)
 {
         fail_everywhere(s, 0, span_s(3));
-        for (uint8_t node = ALPHA; node <= BETA; node++)
+        for (uint8_t node = ALPHA; node < (uint8_t)GAMMA; node++)
                 world_set_service_faults(
                         s->w, node, (struct service_faults){.start_fails = 1, .start_delay = span_s(12)});
         scenario_run_for(s, span_s(15));

@@ -392,21 +392,24 @@ static struct mirror_report build_report(const struct mirror_memory *m, const st
         bool offers =
                 m->is_source && c->opened != m->opened_before_source && c->opened == c->position.timeline;
 
-        return (struct mirror_report){
-                .content = c->content,
-                .has_position =
-                        d->source >= 0 || m->yields || (!c->is_primary && (d->comparing || !c->connected)),
-                .position = c->position,
-                .opened = c->opened,
-                .unpublished = c->unpublished,
-                .has_flags = true,
-                .flags = (m->owner < 0 && d->verdict.obstacle == MIRROR_READY ? MIRROR_REPORT_READY : 0) |
-                         (offers ? MIRROR_REPORT_SOURCE : 0) | (m->yields ? MIRROR_REPORT_YIELDS : 0) |
-                         (c->fork_timeline && !m->yields
-                                  ? MIRROR_REPORT_FORKED | (c->chosen ? MIRROR_REPORT_CHOSEN : 0)
-                                  : 0),
-                .stopped = f->duty == MIRROR_DUTY_SERVING ? (struct epoch){0} : f->served,
-                .base = c->fork_base};
+        struct epoch stopped = {0};
+        if (f->duty != MIRROR_DUTY_SERVING)
+                stopped = f->served;
+        unsigned flags = (offers ? MIRROR_REPORT_SOURCE : 0) | (m->yields ? MIRROR_REPORT_YIELDS : 0);
+        if (m->owner < 0 && d->verdict.obstacle == MIRROR_READY)
+                flags |= MIRROR_REPORT_READY;
+        if (c->fork_timeline && !m->yields)
+                flags |= MIRROR_REPORT_FORKED | (c->chosen ? MIRROR_REPORT_CHOSEN : 0);
+        return (struct mirror_report){.content = c->content,
+                                      .has_position = d->source >= 0 || m->yields ||
+                                                      (!c->is_primary && (d->comparing || !c->connected)),
+                                      .position = c->position,
+                                      .opened = c->opened,
+                                      .unpublished = c->unpublished,
+                                      .has_flags = true,
+                                      .flags = flags,
+                                      .stopped = stopped,
+                                      .base = c->fork_base};
 }
 
 struct mirror_decision mirror_placement_decide(struct mirror_memory *m, const struct mirror_facts *f)

@@ -208,13 +208,15 @@ static span monitor_interval(const struct program_resource *p)
 }
 
 static int spawn_agent(struct ocf_resource *o, struct agent_call *call,
-                       const struct ocf_notification *notification, struct action_request *want)
+                       const struct ocf_notification *notification, const struct action_request *want)
 {
+        struct action_request request = *want;
+
         agent_create_temp_directory();
-        want->argv = (char *[]){o->path, (char *)call->action, NULL};
-        want->env = build_environment(&o->p, call, notification);
-        int error = want->env ? program_spawn_action(&o->p, want) : -ENOMEM;
-        resource_strv_free((char **)want->env);
+        request.argv = (char *[]){o->path, (char *)call->action, NULL};
+        request.env = build_environment(&o->p, call, notification);
+        int error = request.env ? program_spawn_action(&o->p, &request) : -ENOMEM;
+        resource_strv_free((char **)request.env);
         return error;
 }
 
