@@ -165,6 +165,13 @@ static void record_arbiter_vote(struct cluster *c, const struct arbiter_reply *a
         }
 }
 
+/* Returns whether the fence arbiter reports that the peer was powered off during this leader's term. */
+static bool was_peer_fenced_in_term(const struct cluster *c, const struct arbiter_reply *a, instant asked)
+{
+        return c->settings->arbiter_stateless && a->granted && a->age.us > 0 &&
+               a->age.us < span_between(c->elected, asked).us;
+}
+
 void arbiter_strong_on_reply(struct cluster *c, const struct cluster_event *event)
 {
         const struct arbiter_reply *a = event->arbiter;
@@ -193,6 +200,9 @@ void arbiter_strong_on_reply(struct cluster *c, const struct cluster_event *even
                 document_adopt(c, a->document, NODE_NONE);
         if (a->vote_conflict && a->type == ARBITER_RENEW && a->term == c->state.term)
                 election_restart(c, "the arbiter voted for another node in this leader election");
+        /* The leader needs the high term of an election without its peer (replication rule K3). */
+        if (a->type == ARBITER_RENEW && was_peer_fenced_in_term(c, a, event->requested_at))
+                election_restart(c, "the other node is off, so this node continues alone in a new election");
         if (!a->granted || a->state_lost)
                 return;
         record_arbiter_vote(c, a, event->requested_at);
