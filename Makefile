@@ -104,8 +104,11 @@ settings-index: $(BUILD)/build.ninja ## Regenerate docs/settings.md from the sou
 	meson configure $(BUILD) -Dtests=true
 	ninja -C $(BUILD) update-settings-index
 
+reference: ## Regenerate the tables of problems, events and metrics from the source
+	packaging/make-reference
+
 help: ## List the targets
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
 
 .PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly rules test test-full test-unit test-lab clang \
-	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs settings-index help
+	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs settings-index reference help

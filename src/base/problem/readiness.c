@@ -14,6 +14,7 @@
 /* If a probe's result is overdue by this much, the missing result is reported as a confirmed problem. */
 #define PROBE_HANG_TIMEOUT span_s(30)
 
+/* Manual: A readiness check has returned no result for 30 s, usually because a disk or a program hangs. */
 static const struct problem_type readiness_unknown = {
         .code = "readiness-unknown",
         .severity = SEVERITY_WARNING,

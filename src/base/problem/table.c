@@ -27,6 +27,8 @@ struct problem_table {
         struct problem discarded;
 };
 
+/* Manual: A node has more than 127 problems, and reports only the most severe ones. Severity: highest
+ * omitted. */
 static const struct problem_type problems_omitted = {
         .code = "problems-omitted",
         .severity = SEVERITY_WARNING,

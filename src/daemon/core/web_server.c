@@ -26,6 +26,8 @@
 
 #define WEB_ARGUMENTS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
 
+/* Manual: haven-web has exited, hangs or cannot open a port, so load balancers may get no answer. The
+ * problem clears when haven-web has worked for 10 s. */
 static const struct problem_type web_server_failed = {
         .code = "web-server-failed",
         .severity = SEVERITY_WARNING,

@@ -13,6 +13,7 @@
 
 enum { PENDING_INFORMATIONAL = 1, PENDING_FAILURE = 2 };
 
+/* Manual: The delivery of a pending notification has been failing for 10 s. */
 static const struct problem_type alert_undelivered = {
         .code = "alert-undelivered",
         .severity = SEVERITY_WARNING,
@@ -22,6 +23,8 @@ static const struct problem_type alert_undelivered = {
                 "'haven reload' retries the delivery at once",
 };
 
+/* Manual: The notification of a failure is waiting because the alert has reached its rate limit (setting
+ * `most`). */
 static const struct problem_type alert_rate_limited = {
         .code = "alert-rate-limited",
         .severity = SEVERITY_WARNING,
@@ -31,6 +34,8 @@ static const struct problem_type alert_rate_limited = {
                 "limit (setting 'most' in the alert section)",
 };
 
+/* Manual: A notification was rejected permanently, or the queue was full. The problem clears when the node
+ * next delivers that alert, or after 15 minutes. */
 static const struct problem_type alert_dropped = {
         .code = "alert-dropped",
         .severity = SEVERITY_WARNING,

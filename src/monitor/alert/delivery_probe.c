@@ -19,6 +19,8 @@
  * rejection, because repeated failed logins can lock the account. */
 #define LOGIN_RETRY_INTERVAL_MAX span_s(900)
 
+/* Manual: A test shows that a node would be unable to deliver an alert. Every node checks each alert's
+ * destination every 35 s without sending a message; see haven-alerts(7). */
 static const struct problem_type alert_not_ready = {
         .code = "alert-not-ready",
         .severity = SEVERITY_WARNING,

@@ -73,6 +73,7 @@ struct fence_prober {
         char invalid_device[NAME_SIZE], error[PROBLEM_TEXT_SIZE];
 };
 
+/* Manual: The periodic query of a fence device has failed or timed out. */
 static const struct problem_type device_failed = {
         .code = "fence-device-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -80,6 +81,7 @@ static const struct problem_type device_failed = {
                 "check the fence device, its network connection, and the options and password in its fence section",
 };
 
+/* Manual: The fence agent is not installed, its user does not exist, or its password file cannot be used. */
 static const struct problem_type agent_unusable = {
         .code = "fence-agent-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -87,6 +89,8 @@ static const struct problem_type agent_unusable = {
                 "on the node that cannot run the fence agent, install the agent, or correct the agent's password file or user account",
 };
 
+/* Manual: A fence device reports that an online node is off. The plug or address belongs to another
+ * machine, or one power supply of the node is switched off. */
 static const struct problem_type outlet_off = {
         .code = "fence-outlet-off",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -94,6 +98,8 @@ static const struct problem_type outlet_off = {
                 "check that the plug and address in the fence section identify the power outlet of that node and not of another machine; if they are correct, switch the outlet on",
 };
 
+/* Manual: A STONITH plugin or a device with `list-nodes = yes` does not list the node. With `list-nodes =
+ * yes`, the problem is reported only if every fencing `level` has a device that does not list the node. */
 static const struct problem_type not_listed = {
         .code = "fence-node-not-listed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -101,12 +107,16 @@ static const struct problem_type not_listed = {
                 "correct the host list in the device or in its options, map the node to a listed name with the 'plug' setting, or remove the node from this fence section",
 };
 
+/* Manual: A fence section uses the STONITH plugin `null`, `ssh` or `external/ssh`, which can report
+ * success while the node is running. */
 static const struct problem_type test_plugin = {
         .code = "fence-test-plugin",
         .severity = SEVERITY_WARNING,
         .remedy = "replace the fence section with one for a device that cuts the power",
 };
 
+/* Manual: A poison pill would not reset the node: the disk cannot be read and written, `haven-pill` does
+ * not run on the node, or the node has no suitable watchdog. */
 static const struct problem_type pill_failed = {
         .code = "fence-pill-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -114,6 +124,8 @@ static const struct problem_type pill_failed = {
                 "make sure that both nodes can read and write the shared disk used for fencing and have an armed watchdog; see 'haven disk show' and the log of havend",
 };
 
+/* Manual: havend has started with fence sections that `haven check` refuses: two nodes share an outlet or
+ * a BMC, or `arbiter fence` relies on an agent that revokes storage access instead of cutting the power. */
 static const struct problem_type config_unsafe = {
         .code = "fence-config-unsafe",
         .severity = SEVERITY_REDUNDANCY_LOST,

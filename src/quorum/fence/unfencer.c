@@ -65,6 +65,8 @@ struct unfencer {
         bool out_of_memory;
 };
 
+/* Manual: The action `on` of a fence device with `unfence = yes` has failed, so the node starts no group
+ * with `exclusive = data`. */
 static const struct problem_type unfence_failed = {
         .code = "unfence-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -72,6 +74,9 @@ static const struct problem_type unfence_failed = {
                 "on that node, check that the fence agent is installed and that the storage is reachable; haven keeps trying, and 'haven reload' tries at once",
 };
 
+/* Manual: The node has not enabled its access to shared storage (unfencing) since havend started, so it
+ * starts no group with `exclusive = data`. The node has no quorum, its configuration differs from that of
+ * the active node, or such a group might still be running on it. */
 static const struct problem_type unfence_postponed = {
         .code = "unfence-postponed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -80,6 +85,8 @@ static const struct problem_type unfence_postponed = {
                 "give all nodes the same configuration, restore the quorum, and move or stop the groups with exclusive = data on that node",
 };
 
+/* Manual: A fence device with `unfence = yes` reports that this node is off. The node was fenced, or the
+ * storage has lost its registration. */
 static const struct problem_type access_revoked = {
         .code = "storage-access-revoked",
         .severity = SEVERITY_REDUNDANCY_LOST,

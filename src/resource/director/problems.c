@@ -13,6 +13,8 @@
  * down only for that reason, its problem stays unconfirmed for this long. */
 #define FIRST_CHECK_GRACE_US span_s(30).us
 
+/* Manual: A virtual service has fewer real servers in use than its `quorum` setting requires, or none.
+ * Drained servers are not in use. */
 static const struct problem_type virtual_service_down = {
         .code = "virtual-service-down",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -21,6 +23,8 @@ static const struct problem_type virtual_service_down = {
                 "repair the real servers, or run 'haven undrain' for those that are drained; 'haven lvs' on the active node shows their state",
 };
 
+/* Manual: A real server fails a health check of the active director. A server that is drained or in
+ * maintenance, or whose virtual service is down, is not listed. */
 static const struct problem_type real_server_down = {
         .code = "real-server-down",
         .severity = SEVERITY_WARNING,
@@ -28,6 +32,8 @@ static const struct problem_type real_server_down = {
         .remedy = "repair the server, or drain it with 'haven drain' while it is out of service",
 };
 
+/* Manual: The active director cannot update its IPVS or nftables table, or packet forwarding is disabled
+ * on its node. */
 static const struct problem_type director_not_forwarding = {
         .code = "director-not-forwarding",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -38,6 +44,8 @@ static const struct problem_type director_not_forwarding = {
                 "with 'haven move'",
 };
 
+/* Manual: A standby node cannot use IPVS or nftables, or packet forwarding is disabled there although a
+ * real server needs it. */
 static const struct problem_type director_not_ready = {
         .code = "director-not-ready",
         .severity = SEVERITY_REDUNDANCY_LOST,

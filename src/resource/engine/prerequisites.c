@@ -35,6 +35,9 @@ struct prerequisites {
 static struct probe_job *job_queue;
 static int thread_count;
 
+/* Manual: A program, script or agent that a group needs is missing or not executable on a node. A missing
+ * or non-executable interpreter is also reported. Severity: `redundancy-lost`; `warning` for `notify` and
+ * command checks. */
 static const struct problem_type program_unusable = {
         .code = "program-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -43,6 +46,8 @@ static const struct problem_type program_unusable = {
                 "on that node, make sure that the program and its interpreter are installed and executable, and that a script begins with #! and has Unix (LF) line endings",
 };
 
+/* Manual: The user of a resource or of a command check does not exist on a node, or the name service
+ * cannot look it up. Severity: `redundancy-lost`; `warning` for command checks. */
 static const struct problem_type user_missing = {
         .code = "user-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -50,6 +55,7 @@ static const struct problem_type user_missing = {
         .remedy = "create the user on that node, or repair the node's name service",
 };
 
+/* Manual: A directory or file that a resource needs is missing or inaccessible on a node. */
 static const struct problem_type path_unusable = {
         .code = "path-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -57,6 +63,7 @@ static const struct problem_type path_unusable = {
         .remedy = "create the directory or file on that node, or correct its permissions",
 };
 
+/* Manual: A device that a resource needs does not exist on a node. */
 static const struct problem_type device_missing = {
         .code = "device-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
@@ -16,9 +17,21 @@ static const char *const group_states[] = {"started", "starting", "stopping", "s
 static const char *const health_states[] = {"ok", "warning", "critical", "unknown", NULL};
 static const char *const severities[] = {"warning", "redundancy-lost", "service-down", NULL};
 
-static void print_metric_header(FILE *to, const char *name, const char *type, const char *help)
+static const struct metric {
+        const char *name, *type, *labels, *help;
+} metric_list[] = {
+#include "tools/web/metric_list.def"
+        {NULL, NULL, NULL, NULL},
+};
+
+static void print_metric_header(FILE *to, const char *name)
 {
-        fprintf(to, "# HELP haven_%s %s\n# TYPE haven_%s %s\n", name, help, name, type);
+        const struct metric *m = metric_list;
+
+        while (m->name && strcmp(m->name, name) != 0)
+                m++;
+        assert(m->name);
+        fprintf(to, "# HELP haven_%s %s\n# TYPE haven_%s %s\n", name, m->help, name, m->type);
 }
 
 static void print_label(FILE *to, const char *before, const char *name, const char *value)
@@ -48,9 +61,9 @@ static void print_sample(FILE *to, const char *name, const char *a, const char *
         fprintf(to, "%s %.15g\n", a ? "}" : "", value);
 }
 
-static void print_gauge(FILE *to, const char *name, const char *help, double value)
+static void print_gauge(FILE *to, const char *name, double value)
 {
-        print_metric_header(to, name, "gauge", help);
+        print_metric_header(to, name);
         print_sample(to, name, NULL, NULL, NULL, NULL, value);
 }
 
@@ -58,26 +71,22 @@ static void print_cluster_metrics(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
 
-        print_metric_header(to, "info", "gauge",
-                            "The haven version, the cluster name and the node name, as labels.");
+        print_metric_header(to, "info");
         fputs("haven_info", to);
         print_label(to, "{", "version", json_get_string(view, "version"));
         print_label(to, ",", "cluster", json_get_string(view, "cluster"));
         print_label(to, ",", "node", json_get_string(view, "self"));
         fputs("} 1\n", to);
-        print_gauge(to, "quorum", "Whether this node is part of a quorum.",
-                    json_is_true(json_object_get(quorum, "held")));
-        print_gauge(to, "votes", "Number of votes that are currently available.",
-                    (double)json_get_integer(quorum, "votes"));
-        print_gauge(to, "votes_needed", "Number of votes required for a quorum.",
-                    (double)json_get_integer(quorum, "needed"));
-        print_gauge(to, "heartbeat_seconds", "Heartbeat interval in effect.",
+        print_gauge(to, "quorum", json_is_true(json_object_get(quorum, "held")));
+        print_gauge(to, "votes", (double)json_get_integer(quorum, "votes"));
+        print_gauge(to, "votes_needed", (double)json_get_integer(quorum, "needed"));
+        print_gauge(to, "heartbeat_seconds",
                     (double)json_get_integer(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
-        print_gauge(to, "dead_seconds", "Failure timeout in effect.",
+        print_gauge(to, "dead_seconds",
                     (double)json_get_integer(json_object_get(view, "speed"), "dead_us") / 1e6);
-        print_gauge(to, "maintenance", "Whether maintenance mode is on.",
+        print_gauge(to, "maintenance",
                     json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
-        print_gauge(to, "alerts_waiting", "Number of alerts that have not been delivered yet.",
+        print_gauge(to, "alerts_waiting",
                     (double)json_get_integer(json_object_get(view, "alerts"), "waiting"));
 }
 
@@ -105,30 +114,26 @@ static void print_health_metrics(const json_t *view, FILE *to)
         const json_t *problems = json_object_get(view, "problems");
         const char *health = problems ? json_get_string(view, "health") : "unknown";
 
-        print_metric_header(to, "health", "gauge",
-                            "The health of the cluster, as 'haven health' reports it.");
+        print_metric_header(to, "health");
         for (const char *const *s = health_states; *s; s++)
                 print_sample(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
         if (!problems) /* Earlier releases of havend do not send a list of problems, so omit those metrics. */
                 return;
-        print_metric_header(to, "problems", "gauge",
-                            "Number of confirmed problems in the cluster, by severity.");
+        print_metric_header(to, "problems");
         for (const char *const *s = severities; *s; s++)
                 print_sample(to, "problems", "severity", *s, NULL, NULL, count_problems(problems, *s));
-        print_metric_header(
-                to, "problem", "gauge",
-                "One series for each confirmed problem that 'haven health' lists; the series disappears when the problem is resolved.");
+        print_metric_header(to, "problem");
         for (size_t i = 0; i < json_array_size(problems); i++)
                 print_problem(json_array_get(problems, i), to);
 }
 
 static void print_states(const json_t *list, const char *name, const char *what, const char *const *states,
-                         const char *help, FILE *to)
+                         FILE *to)
 {
         const json_t *one;
         size_t i;
 
-        print_metric_header(to, name, "gauge", help);
+        print_metric_header(to, name);
         json_array_foreach(list, i, one)
         {
                 for (const char *const *s = states; *s; s++)
@@ -170,11 +175,9 @@ static void print_heartbeat_age(const json_t *node, const json_t *link, FILE *to
 
 static void print_link_metrics(const json_t *view, FILE *to)
 {
-        print_metric_header(to, "link_up", "gauge",
-                            "Whether heartbeats pass in both directions on the link.");
+        print_metric_header(to, "link_up");
         for_each_nested(json_object_get(view, "nodes"), "links", print_link_up, to);
-        print_metric_header(to, "link_silent_seconds", "gauge",
-                            "Time since the last heartbeat from the peer on the link.");
+        print_metric_header(to, "link_silent_seconds");
         for_each_nested(json_object_get(view, "nodes"), "links", print_heartbeat_age, to);
 }
 
@@ -208,21 +211,19 @@ static void print_group_metrics(const json_t *view, FILE *to)
         const json_t *groups = json_object_get(view, "groups"), *group;
         size_t i;
 
-        print_metric_header(to, "group_active", "gauge", "Whether the group runs on this node.");
+        print_metric_header(to, "group_active");
         json_array_foreach(groups, i, group)
         {
                 print_sample(to, "group_active", "group", json_get_string(group, "name"), NULL, NULL,
                              is_group_active(view, group));
         }
-        print_metric_header(to, "group_everywhere", "gauge",
-                            "Whether the group is configured to run on all its nodes at once.");
+        print_metric_header(to, "group_everywhere");
         json_array_foreach(groups, i, group)
         {
                 print_sample(to, "group_everywhere", "group", json_get_string(group, "name"), NULL, NULL,
                              json_object_get(group, "everywhere") != NULL);
         }
-        print_metric_header(to, "group_started_timestamp_seconds", "gauge",
-                            "Unix time at which the group started on its current node.");
+        print_metric_header(to, "group_started_timestamp_seconds");
         json_array_foreach(groups, i, group)
         {
                 if (json_get_integer(group, "since_us") > 0)
@@ -230,8 +231,7 @@ static void print_group_metrics(const json_t *view, FILE *to)
                                      json_get_string(group, "name"), NULL, NULL,
                                      (double)json_get_integer(group, "since_us") / 1e6);
         }
-        print_metric_header(to, "check_up", "gauge",
-                            "Whether the group's health check succeeds; absent while the result is unknown.");
+        print_metric_header(to, "check_up");
         for_each_nested(groups, "checks", print_check_up, to);
 }
 
@@ -252,9 +252,7 @@ static void print_failover_metrics(const json_t *view, FILE *to)
         const json_t *group;
         size_t i;
 
-        print_metric_header(
-                to, "takeover_seconds", "summary",
-                "Downtime of the group when it moved to this node. The label value is 'lost' for a failover and 'planned' for a switchover.");
+        print_metric_header(to, "takeover_seconds");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 if (json_object_get(group, "everywhere"))
@@ -273,8 +271,7 @@ static void print_group_failures(const json_t *view, FILE *to)
         const json_t *group, *node;
         size_t i, k;
 
-        print_metric_header(to, "group_failed", "gauge",
-                            "Whether the group has failed on the node and the failure has not been cleared.");
+        print_metric_header(to, "group_failed");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 json_array_foreach(json_object_get(view, "nodes"), k, node)
@@ -314,13 +311,11 @@ static void print_replica_delay(const json_t *group, const json_t *copy, FILE *t
 
 static void print_replica_metrics(const json_t *view, FILE *to)
 {
-        print_metric_header(to, "copy_counts", "gauge",
-                            "Whether the node's copy of the data has all acknowledged writes.");
+        print_metric_header(to, "copy_counts");
         for_each_nested(json_object_get(view, "groups"), "copies", print_replica_in_sync, to);
-        print_metric_header(to, "copy_behind_seconds", "gauge",
-                            "Replication lag of the node's copy; absent if unknown.");
+        print_metric_header(to, "copy_behind_seconds");
         for_each_nested(json_object_get(view, "groups"), "copies", print_replica_lag, to);
-        print_metric_header(to, "copy_delay_seconds", "gauge", "Configured delay of the node's replica.");
+        print_metric_header(to, "copy_delay_seconds");
         for_each_nested(json_object_get(view, "groups"), "copies", print_replica_delay, to);
 }
 
@@ -330,16 +325,14 @@ static void print_watch_and_packet_counts(const json_t *view, FILE *to)
         const json_t *one;
         size_t i;
 
-        print_metric_header(to, "watch_services", "gauge",
-                            "Number of services that the 'watch' section monitors, by state.");
+        print_metric_header(to, "watch_services");
         json_array_foreach(json_object_get(view, "watches"), i, one)
         {
                 for (size_t s = 0; s < 3; s++)
                         print_sample(to, "watch_services", "watch", json_get_string(one, "name"), "state",
                                      states[s], (double)json_get_integer(one, states[s]));
         }
-        print_metric_header(to, "packets_refused_total", "counter",
-                            "Number of rejected heartbeat packets, by reason.");
+        print_metric_header(to, "packets_refused_total");
         json_array_foreach(json_object_get(view, "refused"), i, one)
         {
                 print_sample(to, "packets_refused_total", "reason", json_get_string(one, "reason"), NULL,
@@ -378,24 +371,17 @@ static double service_total_connections(const json_t *service)
 static void print_virtual_service_metrics(const json_t *directors, FILE *to)
 {
         static const struct {
-                const char *name, *type, *help;
+                const char *name;
                 double (*value)(const json_t *service);
-        } rows[] = {{"virtual_up", "gauge",
-                     "Whether the virtual service has at least the required number of healthy real servers.",
-                     service_up_value},
-                    {"virtual_servers_working", "gauge",
-                     "Number of healthy real servers of the virtual service.", service_usable_servers},
-                    {"virtual_active_connections", "gauge",
-                     "Number of open connections to the virtual service through this node.",
-                     service_active_connections},
-                    {"virtual_connections_total", "counter",
-                     "Total number of connections to the virtual service through this node.",
-                     service_total_connections}};
+        } rows[] = {{"virtual_up", service_up_value},
+                    {"virtual_servers_working", service_usable_servers},
+                    {"virtual_active_connections", service_active_connections},
+                    {"virtual_connections_total", service_total_connections}};
         const json_t *director, *service;
         size_t i, k;
 
         for (size_t r = 0; json_array_size(directors) && r < sizeof(rows) / sizeof(rows[0]); r++) {
-                print_metric_header(to, rows[r].name, rows[r].type, rows[r].help);
+                print_metric_header(to, rows[r].name);
                 json_array_foreach(directors, i, director)
                 {
                         json_array_foreach(json_object_get(director, "services"), k, service)
@@ -461,7 +447,7 @@ static double server_total_connections(const json_t *server)
 }
 
 struct server_metric {
-        const char *name, *type, *help;
+        const char *name;
         double (*value)(const json_t *server);
 };
 
@@ -489,28 +475,21 @@ static void print_server_metric(const struct server_metric *m, const json_t *dir
 static void print_real_server_metrics(const json_t *directors, FILE *to)
 {
         static const struct server_metric metrics[] = {
-                {"real_server_up", "gauge",
-                 "Whether the real server is healthy; absent while that is unknown.", server_up_value},
-                {"real_server_drained", "gauge", "Whether the real server is drained on this node.",
-                 server_drained_value},
-                {"real_server_weight", "gauge", "Weight of the real server in the kernel's table.",
-                 server_weight},
-                {"real_server_active_connections", "gauge",
-                 "Number of open connections to the real server through this node.",
-                 server_active_connections},
-                {"real_server_connections_total", "counter",
-                 "Total number of connections to the real server through this node.",
-                 server_total_connections}};
+                {"real_server_up", server_up_value},
+                {"real_server_drained", server_drained_value},
+                {"real_server_weight", server_weight},
+                {"real_server_active_connections", server_active_connections},
+                {"real_server_connections_total", server_total_connections}};
 
         for (size_t m = 0; json_array_size(directors) && m < sizeof(metrics) / sizeof(metrics[0]); m++) {
-                print_metric_header(to, metrics[m].name, metrics[m].type, metrics[m].help);
+                print_metric_header(to, metrics[m].name);
                 for (size_t i = 0; i < json_array_size(directors); i++)
                         print_server_metric(&metrics[m], json_array_get(directors, i), to);
         }
 }
 
-/* Prints the metrics of the arbiter (quorum tiebreaker). They exist only for the types witness, disk and
- * etcd, because only those are contacted continuously. */
+/* Prints the metrics of the arbiter. They exist only for the types witness, disk and etcd, because only those
+ * are contacted continuously. */
 static void print_arbiter_metrics(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
@@ -520,12 +499,10 @@ static void print_arbiter_metrics(const json_t *view, FILE *to)
 
         if (strcmp(type, "witness") != 0 && strcmp(type, "disk") != 0 && strcmp(type, "etcd") != 0)
                 return;
-        print_metric_header(to, "arbiter_up", "gauge",
-                            "Whether the arbiter (quorum tiebreaker) responds and can vote.");
+        print_metric_header(to, "arbiter_up");
         if (fails || answered)
                 print_sample(to, "arbiter_up", "type", type, NULL, NULL, !fails);
-        print_metric_header(to, "arbiter_silent_seconds", "gauge",
-                            "Time since the last response of the arbiter.");
+        print_metric_header(to, "arbiter_silent_seconds");
         if (answered)
                 print_sample(to, "arbiter_silent_seconds", "type", type, NULL, NULL,
                              (double)json_get_integer(quorum, "age_us") / 1e6);
@@ -548,16 +525,14 @@ static void print_lock_metrics(const json_t *view, FILE *to)
         const json_t *locks = current ? json_object_get(view, "locks") : NULL, *lock;
         size_t i;
 
-        print_metric_header(to, "lock_held", "gauge",
-                            "One series for each lock that is held, with the node of its holder.");
+        print_metric_header(to, "lock_held");
         json_array_foreach(locks, i, lock)
         {
                 if (json_get_string(lock, "node")[0])
                         print_sample(to, "lock_held", "lock", json_get_string(lock, "name"), "node",
                                      json_get_string(lock, "node"), 1);
         }
-        print_metric_header(to, "lock_waiting_nodes", "gauge",
-                            "Number of nodes on which a program waits for the lock.");
+        print_metric_header(to, "lock_waiting_nodes");
         json_array_foreach(locks, i, lock)
         {
                 print_sample(to, "lock_waiting_nodes", "lock", json_get_string(lock, "name"), NULL, NULL,
@@ -579,24 +554,20 @@ static void print_health_check_metrics(const json_t *checks, FILE *to)
         const json_t *one;
         size_t i;
 
-        print_metric_header(
-                to, "node_check_up", "gauge",
-                "Whether the health check of this node succeeds; absent while the result is unknown.");
+        print_metric_header(to, "node_check_up");
         json_array_foreach(json_object_get(checks, "own"), i, one)
         {
                 if (!has_state(one, "unknown"))
                         print_sample(to, "node_check_up", "check", json_get_string(one, "name"), NULL, NULL,
                                      has_state(one, "up"));
         }
-        print_metric_header(to, "watched_up", "gauge",
-                            "Whether the monitored service is up on the host; absent while that is unknown.");
+        print_metric_header(to, "watched_up");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
                 if (!has_state(one, "unknown"))
                         print_monitored_service_sample("watched_up", one, has_state(one, "up"), to);
         }
-        print_metric_header(to, "watched_suppressed", "gauge",
-                            "Whether alerts about the monitored service are suppressed.");
+        print_metric_header(to, "watched_suppressed");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
                 print_monitored_service_sample("watched_suppressed", one, json_get_string(one, "quiet")[0],
@@ -608,11 +579,9 @@ void web_metrics_print(const json_t *view, const json_t *checks, const json_t *d
 {
         print_cluster_metrics(view, to);
         print_health_metrics(view, to);
-        print_states(json_object_get(view, "nodes"), "node_state", "peer", node_states,
-                     "State of each node, as seen by this node.", to);
+        print_states(json_object_get(view, "nodes"), "node_state", "peer", node_states, to);
         print_link_metrics(view, to);
-        print_states(json_object_get(view, "groups"), "group_state", "group", group_states,
-                     "The state of each group in the cluster.", to);
+        print_states(json_object_get(view, "groups"), "group_state", "group", group_states, to);
         print_group_metrics(view, to);
         print_failover_metrics(view, to);
         print_group_failures(view, to);

@@ -1,9 +1,24 @@
 """docs/events-and-metrics.md lists exactly the event kinds, codes and metrics that the source defines."""
 import re
+import shutil
+import subprocess
 from pathlib import Path
+
+import pytest
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = (ROOT / "docs/events-and-metrics.md").read_text(encoding="utf-8")
+
+
+@pytest.fixture
+def copy(tmp_path: Path) -> Path:
+    """A tree with the generator, its pages and some of its sources."""
+    for path in ("packaging/make-reference", "docs/problems.md", "docs/events-and-metrics.md", "src/cluster/reason_code.c",
+                 "src/api/error.c", "src/tools/web/metric_list.def", "src/daemon/core/problems/links.c"):
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / path, tmp_path / path)
+    assert generate(tmp_path).returncode == 0
+    return tmp_path
 
 
 def source(*patterns: str) -> str:
@@ -36,10 +51,7 @@ def test_every_event_kind_is_documented() -> None:
     kinds = set(table(source("cluster/cluster.c"), "EVENT_").values()) - {"trace"}
     for argument in re.findall(r"\bcore_log_event\(\s*[\w>-]+,([^,]+),", source("daemon/core/**/*.c")):
         kinds |= set(re.findall(r'"([^"]+)"', argument))
-    types = re.findall(r'struct resource_type \w+ = \{\s*\.name = "(\w+)"', source("resource/types/*/settings.c"))
-    assert types
-    kinds |= set(types) - {"postgresql", "mariadb"} | {"database"}
-    assert first_column(section("Events")) == kinds
+    assert first_column(section("Events").split("\n### ")[0]) == kinds
 
 
 def test_every_code_is_named_used_and_documented() -> None:
@@ -64,11 +76,38 @@ def test_every_error_code_is_named_and_documented() -> None:
     assert first_column(section("Error codes")) == set(names.values())
 
 
-def test_every_metric_is_documented_with_its_type() -> None:
-    text = source("tools/web/metrics.c")
-    metrics = dict(re.findall(r'"(\w+)",\s*"(gauge|counter|summary|histogram)"', text))
-    metrics.update((name, "gauge") for name in re.findall(r'\b(?:print_gauge\(\s*to|print_states\(.*?\)),\s*"(\w+)"', text))
-    assert dict(re.findall(r"(?m)^\| `haven_(\w+)` \| (\w+) \|", section("Metrics"))) == metrics
+def test_every_metric_is_printed_and_documented() -> None:
+    printed = re.findall(r'(?:print_(?:gauge|metric_header)\(\s*to,\s*|print_states\(.*?\),\s*|\{(?="(?:virtual|real_server)_))"(\w+)"',
+                         source("tools/web/metrics.c"))
+    assert first_column(section("Metrics")) == {"haven_" + name for name in printed}
+
+
+def generate(root: Path, *options: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([root / "packaging/make-reference", *options], capture_output=True, text=True)
+
+
+def test_generated_tables_are_up_to_date() -> None:
+    done = generate(ROOT, "--check")
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("path, old, new", [
+    ("src/cluster/reason_code.c", "@node: ", "@node: Changed. "),
+    ("src/api/error.c", "/* Manual: ", "/* Manual: Changed. "),
+    ("src/daemon/core/problems/links.c", "/* Manual: ", "/* Manual: Changed. "),
+    ("src/tools/web/metric_list.def", "Always 1.", "Changed. ")])
+def test_changed_description_fails_the_check_until_the_tables_are_generated(copy: Path, path: str, old: str, new: str) -> None:
+    (copy / path).write_text((copy / path).read_text(encoding="utf-8").replace(old, new), encoding="utf-8")
+    done = generate(copy, "--check")
+    assert done.returncode == 1 and "run 'make reference'" in done.stderr
+    assert generate(copy).returncode == 0 and generate(copy, "--check").returncode == 0
+    assert any("| Changed. " in page.read_text(encoding="utf-8") for page in (copy / "docs").iterdir())
+
+
+def test_problem_without_a_description_is_refused(copy: Path) -> None:
+    (copy / "src/new.c").write_text('static const struct problem_type p = {.code = "new", .severity = SEVERITY_WARNING};', encoding="utf-8")
+    done = generate(copy)
+    assert done.returncode == 1 and "src/new.c: 'new' needs a comment" in done.stderr
 
 
 def test_the_dashboard_compares_existing_codes() -> None:

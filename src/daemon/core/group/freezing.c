@@ -12,6 +12,9 @@
 
 #define CHECK_INTERVAL span_s(1)
 
+/* Manual: A group sets `freeze-timeout` or `failover-delay`, but a node [cannot
+ * freeze](disturbances.md#checking-whether-a-group-can-be-frozen) one of the group's services or
+ * processes. */
 static const struct problem_type freeze_unavailable = {
         .code = "freeze-unavailable",
         .severity = SEVERITY_WARNING,
@@ -20,6 +23,8 @@ static const struct problem_type freeze_unavailable = {
                 "remove the cause, or set freeze-timeout = 0s in the group to accept that a short disturbance restarts it",
 };
 
+/* Manual: A node was [paused](timeouts.md#repeated-pauses) three times within 24 hours, for example by
+ * snapshots of its virtual machine. The warning ends 24 hours after the first of the last three pauses. */
 static const struct problem_type node_paused_repeatedly = {
         .code = "node-paused-repeatedly",
         .severity = SEVERITY_WARNING,

@@ -6,6 +6,8 @@
 #include "cluster/append.h"
 #include "cluster/groups/maintenance.h"
 
+/* Manual: The cluster, a node, a group or a resource is in maintenance, so haven does not recover it after
+ * a failure. */
 const struct problem_type core_maintenance_problem = {
         .code = "maintenance",
         .severity = SEVERITY_WARNING,

@@ -39,6 +39,8 @@
 _Static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
                "the survey has room for all nodes and groups");
 
+/* Manual: The interface of a virtual IP does not exist on the node, or no interface is in the address's
+ * network. */
 static const struct problem_type interface_missing = {
         .code = "interface-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -46,6 +48,7 @@ static const struct problem_type interface_missing = {
         .remedy = "configure the interface on that node, or correct the 'device' setting of the address",
 };
 
+/* Manual: The interface of a virtual IP is disabled or has no carrier. */
 static const struct problem_type interface_down = {
         .code = "interface-down",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -53,12 +56,16 @@ static const struct problem_type interface_down = {
         .remedy = "check the cable and the switch port, and enable the interface with 'ip link set NAME up'",
 };
 
+/* Manual: The gateway on the interface of a virtual IP does not reply to the node. If there is no gateway,
+ * the problem means that none of the hosts in the `verify` setting replies. On the active node, the
+ * severity is `service-down`. */
 static const struct problem_type gateway_unreachable = {
         .code = "gateway-unreachable",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy = "check the switch port and the VLAN of that node, and the gateway itself",
 };
 
+/* Manual: A host in the `verify` setting does not reply to the node. */
 static const struct problem_type neighbor_unreachable = {
         .code = "neighbor-unreachable",
         .severity = SEVERITY_WARNING,

@@ -9,6 +9,8 @@
  * longer, that time is used instead. */
 #define RESPONSE_MAX_AGE span_s(3)
 
+/* Manual: The node could not obtain the arbiter's vote. No ping target answers in time, the witness or the
+ * disk does not respond, or etcd is down, has no quorum or refuses the node. */
 static const struct problem_type arbiter_unreachable = {
         .code = "arbiter-unreachable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -16,6 +18,8 @@ static const struct problem_type arbiter_unreachable = {
         .remedy = "check the arbiter and the node's connection to it",
 };
 
+/* Manual: The witness has another cluster key, or a node's vote on the arbiter disk was written with
+ * another cluster key. */
 static const struct problem_type arbiter_key_mismatch = {
         .code = "arbiter-key-mismatch",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -23,6 +27,8 @@ static const struct problem_type arbiter_key_mismatch = {
         .remedy = "use the same cluster key on all nodes and on the arbiter",
 };
 
+/* Manual: The etcd key or the arbiter disk was overwritten, or a second machine writes to the area of the
+ * disk that is reserved for this node. */
 static const struct problem_type arbiter_state_invalid = {
         .code = "arbiter-state-invalid",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -30,6 +36,8 @@ static const struct problem_type arbiter_state_invalid = {
         .remedy = "find the other program or cluster that writes to the arbiter's storage, and stop it",
 };
 
+/* Manual: The arbiter could not store a vote. Its storage is full, read-only or too slow, or the node has
+ * no write permission. */
 static const struct problem_type arbiter_unwritable = {
         .code = "arbiter-unwritable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -39,6 +47,8 @@ static const struct problem_type arbiter_unwritable = {
 
 /* `delay_s` is long so that a newly installed arbiter is not reported as having lost its state. A new arbiter
  * also has no state at first, until the leader initializes it after one failure timeout. */
+/* Manual: The witness or etcd has no saved state. It can vote again once the nodes have a quorum without
+ * it. */
 static const struct problem_type arbiter_state_lost = {
         .code = "arbiter-state-lost",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -47,6 +57,8 @@ static const struct problem_type arbiter_state_lost = {
                 "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
 };
 
+/* Manual: The saved state of the witness or etcd lacks a vote that it has already cast, for example after
+ * a restore from a backup. The arbiter can vote again once the nodes have a quorum without it. */
 static const struct problem_type arbiter_state_outdated = {
         .code = "arbiter-state-outdated",
         .severity = SEVERITY_REDUNDANCY_LOST,

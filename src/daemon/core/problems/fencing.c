@@ -12,6 +12,8 @@
 #include <errno.h>
 #include <string.h>
 
+/* Manual: A node is online again after three automatic attempts to fence it within ten minutes. Until ten
+ * minutes after the first attempt, only `haven fence` can fence that node. */
 static const struct problem_type fence_limit = {
         .code = "fence-limit-reached",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -19,6 +21,7 @@ static const struct problem_type fence_limit = {
                 "find out why the node keeps failing. Automatic fencing resumes ten minutes after the first attempt. If the node fails before then, run 'haven fence NODE' to allow the failover",
 };
 
+/* Manual: A watchdog is configured, but has not been armed for 15 s. */
 static const struct problem_type watchdog_not_armed = {
         .code = "watchdog-not-armed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -26,12 +29,15 @@ static const struct problem_type watchdog_not_armed = {
         .remedy = "check the 'device' and 'timeout' settings of the watchdog section; see the log of havend",
 };
 
+/* Manual: The driver disarms the watchdog if havend is killed, so the other nodes do not assume that the
+ * watchdog resets this node after a failure. */
 static const struct problem_type watchdog_unreliable = {
         .code = "watchdog-unreliable",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy = "stop havend, load the watchdog's driver with the option nowayout=1, and start havend",
 };
 
+/* Manual: The lease filter is missing from an interface, or another eBPF program can bypass it. */
 static const struct problem_type filter_incomplete = {
         .code = "lease-filter-incomplete",
         .severity = SEVERITY_WARNING,
@@ -40,6 +46,8 @@ static const struct problem_type filter_incomplete = {
                 "remove the conflicting qdisc, tc filter or eBPF program, or provide the missing kernel module or capability; then run 'haven restart'. Until then, a hung node might answer on its virtual IPs for up to 2 s after a failover",
 };
 
+/* Manual: `gate = require` is set, and the lease filter is unavailable or incomplete on a node of a group
+ * with virtual IPs. */
 static const struct problem_type filter_required = {
         .code = "lease-filter-required",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -12,12 +12,16 @@
 /* Lag that an asynchronous replica may have, in addition to its configured delay, before it is reported. */
 #define ASYNC_REPLICA_LAG_MAX span_s(300)
 
+/* Manual: A group has failed on every node that could run it. haven keeps trying, unless the group has
+ * `give-up = yes`. */
 static const struct problem_type group_failed = {
         .code = "group-failed",
         .severity = SEVERITY_SERVICE_DOWN,
         .remedy = "fix the cause, then run 'haven clear GROUP'",
 };
 
+/* Manual: A group cannot be stopped, or starting it could damage or lose data. Severity: `service-down`;
+ * `redundancy-lost` if the group runs on other nodes or was stopped by an operator. */
 static const struct problem_type group_blocked = {
         .code = "group-blocked",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -25,6 +29,9 @@ static const struct problem_type group_blocked = {
         .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
 };
 
+/* Manual: No node has been able to run a group for 15 s, or a start or switchover has outlasted the sum of
+ * the group's start and stop timeouts. Severity: `service-down`; `redundancy-lost` if the group runs on
+ * other nodes. */
 static const struct problem_type group_not_running = {
         .code = "group-not-running",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -32,12 +39,14 @@ static const struct problem_type group_not_running = {
         .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
 };
 
+/* Manual: A group has failed on a node, and avoids that node until `haven clear`. */
 static const struct problem_type failure_recorded = {
         .code = "failure-recorded",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy = "fix the cause, then run 'haven clear GROUP'",
 };
 
+/* Manual: A health check of a group is down on the active node. */
 static const struct problem_type group_check_down = {
         .code = "group-check-down",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -46,6 +55,8 @@ static const struct problem_type group_check_down = {
                 "repair the service that the check tests, or correct the check's settings if the service works; 'haven events' shows what haven has tried",
 };
 
+/* Manual: A resource has failed and has not recovered within 10 s. Severity: `service-down`;
+ * `redundancy-lost` on a standby node. */
 static const struct problem_type resource_failed = {
         .code = "resource-failed",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -53,6 +64,8 @@ static const struct problem_type resource_failed = {
         .remedy = "repair the resource on that node; 'haven events' shows what haven has tried",
 };
 
+/* Manual: A resource runs on a node that does not run its group. Severity: `warning`; `redundancy-lost`
+ * with `exclusive = data`. */
 static const struct problem_type resource_outside_haven = {
         .code = "resource-outside-haven",
         .severity = SEVERITY_WARNING,
@@ -60,6 +73,9 @@ static const struct problem_type resource_outside_haven = {
         .remedy = "stop the resource on that node, and disable whatever starts it outside haven",
 };
 
+/* Manual: A replica has not been synchronous for 30 s, and cannot take over. MariaDB has only one
+ * synchronous replica, so its other replicas are listed only if they do not replicate. Replicas that are
+ * configured as asynchronous or delayed are not listed. */
 static const struct problem_type replica_not_synchronous = {
         .code = "replica-not-synchronous",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -68,6 +84,8 @@ static const struct problem_type replica_not_synchronous = {
                 "if the replica is copying data or catching up, wait until it has finished; otherwise run 'haven status' on the replica's node and fix the error that it reports",
 };
 
+/* Manual: A replica that is configured as [asynchronous or delayed](replicas.md) has not started to
+ * replicate, or lags by more than 5 minutes in addition to its delay. */
 static const struct problem_type replica_outdated = {
         .code = "replica-outdated",
         .severity = SEVERITY_WARNING,
@@ -76,6 +94,8 @@ static const struct problem_type replica_outdated = {
                 "run 'haven status' on the replica's node, and check the network between that node and the primary",
 };
 
+/* Manual: A database with `synchronous-strict = yes` has had no synchronous replica for 10 s, so its
+ * commits are waiting. */
 static const struct problem_type writes_suspended = {
         .code = "writes-suspended",
         .severity = SEVERITY_SERVICE_DOWN,

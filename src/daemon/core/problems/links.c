@@ -21,6 +21,7 @@
  * (RECENT_SAMPLES_MASK). */
 #define UNSTABLE_LINK_INTERRUPTIONS 5
 
+/* Manual: Two nodes that are online exchange no heartbeats on this link. */
 static const struct problem_type link_down = {
         .code = "link-down",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -29,6 +30,7 @@ static const struct problem_type link_down = {
                 "check the cables, switches, interfaces and firewalls of this link; 'haven status --links' shows its state",
 };
 
+/* Manual: Heartbeats pass in only one direction on this link. */
 static const struct problem_type link_one_way = {
         .code = "link-one-way",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -37,12 +39,15 @@ static const struct problem_type link_one_way = {
                 "check the receiver's firewall and reverse path filter, and the sender's route; 'haven firewall' prints suitable rules",
 };
 
+/* Manual: Heartbeats on a network link were delayed or interrupted at least five times in the last 40 s. */
 static const struct problem_type link_late = {
         .code = "link-late",
         .severity = SEVERITY_WARNING,
         .remedy = "look for packet loss or congestion on this link, and for overloaded nodes",
 };
 
+/* Manual: The link carries small heartbeats, but has lost six full-size test packets in a row. A failover
+ * might not complete over this link. */
 static const struct problem_type link_drops_large_packets = {
         .code = "link-drops-large-packets",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -51,6 +56,7 @@ static const struct problem_type link_drops_large_packets = {
                 "set the MTU of the nodes' interfaces to that of the path, and let IP fragments pass all firewalls",
 };
 
+/* Manual: No interface of the node has its heartbeat address for this link. */
 static const struct problem_type link_address_missing = {
         .code = "link-address-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -58,6 +64,7 @@ static const struct problem_type link_address_missing = {
         .remedy = "assign the address to an interface, or correct 'address' in the node's section",
 };
 
+/* Manual: A node is offline because it uses another cluster key. */
 static const struct problem_type link_key_mismatch = {
         .code = "link-key-mismatch",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -66,6 +73,7 @@ static const struct problem_type link_key_mismatch = {
                 "copy the same key file to all nodes, and run 'haven reload' on each node where the file changed",
 };
 
+/* Manual: A node is offline because it uses another cluster name. */
 static const struct problem_type link_cluster_mismatch = {
         .code = "link-cluster-mismatch",
         .severity = SEVERITY_REDUNDANCY_LOST,

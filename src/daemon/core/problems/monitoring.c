@@ -4,12 +4,16 @@
 #include "base/text.h"
 #include "daemon/core/monitoring/watch.h"
 
+/* Manual: A watched service is down on at least one host. Failures that are acknowledged, silenced or
+ * disabled do not count. Neither does the failure of a service that depends on another failed service. */
 static const struct problem_type watch_down = {
         .code = "watch-down",
         .severity = SEVERITY_WARNING,
         .remedy = "repair the service, or acknowledge the failure with 'haven ack'",
 };
 
+/* Manual: A watched service cannot be checked, for example because its plugin is missing. The exceptions
+ * listed for `watch-down` apply here too. */
 static const struct problem_type watch_unknown = {
         .code = "watch-unknown",
         .severity = SEVERITY_WARNING,

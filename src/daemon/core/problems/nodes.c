@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+/* Manual: No heartbeats arrive from a node, havend was stopped there, or the node uses another key or
+ * cluster name. */
 static const struct problem_type node_offline = {
         .code = "node-offline",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -13,6 +15,8 @@ static const struct problem_type node_offline = {
         .remedy = "check the node's power and network, and start havend there",
 };
 
+/* Manual: havend was stopped on a node with `haven detach`, or has not rejoined the cluster since. The
+ * groups on that node are not monitored and do not fail over. */
 static const struct problem_type node_detached = {
         .code = "node-detached",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -21,6 +25,8 @@ static const struct problem_type node_detached = {
                 "start havend on that node; if the node has failed, power it off and run 'haven confirm-off NODE'",
 };
 
+/* Manual: A node is online but has no vote. Its state file is missing or invalid, its list of nodes
+ * differs from the cluster's, or it is not a cluster member yet. */
 static const struct problem_type node_cannot_vote = {
         .code = "node-cannot-vote",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -29,6 +35,7 @@ static const struct problem_type node_cannot_vote = {
                 "use the same configuration on all nodes and run 'haven reload'; 'haven events' shows the node's history",
 };
 
+/* Manual: A node cannot write its state file, and therefore cannot vote. */
 static const struct problem_type state_unwritable = {
         .code = "state-unwritable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -37,6 +44,8 @@ static const struct problem_type state_unwritable = {
                 "on that node, fix the reported disk error, so that the state directory is writable again; havend keeps retrying",
 };
 
+/* Manual: A health check of a node is down. Severity: `redundancy-lost`; `warning` if the check has a
+ * penalty. */
 static const struct problem_type node_check_down = {
         .code = "node-check-down",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -44,6 +53,7 @@ static const struct problem_type node_check_down = {
         .remedy = "fix the fault that the health check has detected on that node",
 };
 
+/* Manual: Two nodes have used different configurations for 30 s. */
 static const struct problem_type config_differs = {
         .code = "config-differs",
         .severity = SEVERITY_WARNING,
@@ -53,6 +63,8 @@ static const struct problem_type config_differs = {
                 "use the same file on all nodes, then run 'haven reload' on each node where the file changed",
 };
 
+/* Manual: A node has no quorum and runs no groups, except those with `everywhere = yes`. Severity:
+ * `service-down`; `redundancy-lost` if the cluster has a leader. */
 static const struct problem_type no_quorum = {
         .code = "no-quorum",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -60,6 +72,8 @@ static const struct problem_type no_quorum = {
         .remedy = "start havend on the offline nodes, or repair the network or the arbiter",
 };
 
+/* Manual: The cluster has only just enough votes for a quorum, so the next failure stops the service. This
+ * problem is not listed if only one node is online. */
 static const struct problem_type quorum_at_risk = {
         .code = "quorum-at-risk",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -34,6 +34,8 @@ struct problem_collector {
         bool incomplete; /* memory ran out while the problems were last collected */
 };
 
+/* Manual: A node is online, but its problems are unknown. It runs a release without readiness checks, or
+ * no network link to it works. */
 static const struct problem_type report_missing = {
         .code = "report-missing",
         .severity = SEVERITY_WARNING,

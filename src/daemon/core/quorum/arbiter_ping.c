@@ -16,6 +16,7 @@
 
 _Static_assert(TARGET_ADDRESSES_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
 
+/* Manual: A ping target does not answer in time, but another target does. */
 static const struct problem_type ping_target_unreachable = {
         .code = "ping-target-unreachable",
         .severity = SEVERITY_WARNING,

@@ -12,6 +12,9 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Manual: A group with several nodes would stop if its active node failed, and no other problem gives the
+ * reason. For example, the other nodes are in standby or lack capacity, or a group with `exclusive = data`
+ * has neither a fence device nor a watchdog. */
 static const struct problem_type no_failover = {
         .code = "no-failover",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -30,6 +30,9 @@ struct address_resource {
 
 #define STRAY_SERIES_GAP span_s(30)
 
+/* Manual: Another program keeps adding a virtual IP to a standby node, or the node answers ARP requests
+ * for a copy on `lo`. See [Addresses added by other
+ * programs](networks.md#addresses-added-by-other-programs). */
 static const struct problem_type address_on_standby = {
         .code = "address-on-standby",
         .severity = SEVERITY_WARNING,
@@ -39,6 +42,8 @@ static const struct problem_type address_on_standby = {
                 "a real server for direct routing needs the sysctl arp_ignore = 1",
 };
 
+/* Manual: A host other than the active node replies for a virtual IP, so a failover would be refused. If
+ * the network itself replies for all addresses, set `probe = no`. */
 static const struct problem_type address_conflict = {
         .code = "address-conflict",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -46,6 +51,8 @@ static const struct problem_type address_conflict = {
                 "remove the address from that host; if the reply comes from proxy ARP on a router or switch, set 'probe = no' for the address to skip the duplicate address check",
 };
 
+/* Manual: The gateway or a `verify` host replies to the active node, but not to requests from the virtual
+ * IP. */
 static const struct problem_type address_unverified = {
         .code = "address-unverified",
         .severity = SEVERITY_WARNING,
@@ -54,6 +61,8 @@ static const struct problem_type address_unverified = {
                   "the address filters of the switch",
 };
 
+/* Manual: A virtual IP is outside all subnets that the node has on the configured interface (`device`),
+ * and the virtual IP has neither a default `route` nor a `verify` host. */
 static const struct problem_type address_off_subnet = {
         .code = "address-off-subnet",
         .severity = SEVERITY_WARNING,
@@ -62,6 +71,8 @@ static const struct problem_type address_off_subnet = {
                 "correct the address or its 'device' setting. If the address is meant to be outside the interface's subnets, add the router's address to the 'verify' setting, so that haven can confirm that the address is reachable",
 };
 
+/* Manual: A virtual IP is on an InfiniBand interface. haven moves the address, but cannot announce the
+ * move to the other hosts. */
 static const struct problem_type address_unannounced = {
         .code = "address-unannounced",
         .severity = SEVERITY_WARNING,

@@ -66,6 +66,9 @@ struct address_provider {
         char text[ASSIGNMENT_TEXT_SIZE + CLOUD_ERROR_SIZE + 128];
 };
 
+/* Manual: The API or the metadata service of a virtual IP's [cloud provider](cloud.md) does not answer the
+ * node, reports errors, or throttles its requests. The problem is also listed for some time after an
+ * assignment to the node has timed out. */
 static const struct problem_type provider_unreachable = {
         .code = "provider-unreachable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -74,6 +77,8 @@ static const struct problem_type provider_unreachable = {
                   "status page, and whether other programs use up the rate limit",
 };
 
+/* Manual: The cloud provider would not assign a virtual IP to the node. The credentials are missing or
+ * invalid, a permission is missing, or the address does not exist. */
 static const struct problem_type provider_refused = {
         .code = "provider-refused",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -81,6 +86,8 @@ static const struct problem_type provider_refused = {
         .remedy = "correct the credentials, their permissions, or the address's provider settings",
 };
 
+/* Manual: The cloud provider has not routed a virtual IP to the active node for 15 s, or a start has
+ * waited that long for the provider. */
 static const struct problem_type provider_unassigned = {
         .code = "provider-unassigned",
         .severity = SEVERITY_SERVICE_DOWN,

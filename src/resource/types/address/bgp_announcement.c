@@ -37,6 +37,9 @@ struct bgp_announcement {
         char text[PROBLEM_TEXT_SIZE];
 };
 
+/* Manual: The node's routing daemon is not running, or has no established session for the address family.
+ * The node is not eligible for groups with such a virtual IP. On the active node, the severity is
+ * `service-down`. */
 static const struct problem_type no_session = {
         .code = "bgp-no-session",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -45,6 +48,7 @@ static const struct problem_type no_session = {
                   "all' or \"vtysh -c 'show bgp summary'\"",
 };
 
+/* Manual: One session is down, and another is established. */
 static const struct problem_type session_down = {
         .code = "bgp-session-down",
         .severity = SEVERITY_WARNING,
@@ -53,6 +57,8 @@ static const struct problem_type session_down = {
                   "other sessions in the setting 'bgp-sessions'",
 };
 
+/* Manual: haven cannot query the routing daemon. The node runs the affected groups only if no other node
+ * can. */
 static const struct problem_type status_unknown = {
         .code = "bgp-status-unknown",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -62,6 +68,9 @@ static const struct problem_type status_unknown = {
                   "'bgp-socket' match it",
 };
 
+/* Manual: The daemon has an established session, but has not exported the route within 5 s. The node runs
+ * the group only if no other node can. The problem stays listed after the group has moved, until you run
+ * `haven clear GROUP` on that node. On the active node, the severity is `service-down`. */
 static const struct problem_type not_exported = {
         .code = "bgp-not-exported",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -69,6 +78,8 @@ static const struct problem_type not_exported = {
                 "correct the routing daemon's configuration (see 'bgp' in haven.conf(5)), and then run 'haven clear GROUP' on that node",
 };
 
+/* Manual: The daemon exports an anycast address although the health checks of its group have not passed on
+ * that node. */
 static const struct problem_type not_withdrawn = {
         .code = "bgp-not-withdrawn",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -77,6 +88,8 @@ static const struct problem_type not_withdrawn = {
                 "make the routing daemon export only the addresses that haven has marked, instead of all addresses on lo (see 'bgp' in haven.conf(5))",
 };
 
+/* Manual: The daemon exports the route of a virtual IP without the MED that haven has chosen, so the route
+ * of a failed node can outrank it. */
 static const struct problem_type med_missing = {
         .code = "bgp-med-missing",
         .severity = SEVERITY_WARNING,

@@ -17,6 +17,8 @@
 /* The delay of a failover for an error from which an earlier failover has not led away. */
 #define REPEATED_ERROR_DELAY span_s(600)
 
+/* Manual: A database server or its disk has not responded for half of `hang-timeout`, or for 10 s if that
+ * is shorter. On the primary, the severity is `service-down`. */
 static const struct problem_type server_hung = {
         .code = "data-server-hung",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -24,6 +26,8 @@ static const struct problem_type server_hung = {
                 "check the disks and the load of that node; if the server does not recover, kill its processes, and haven starts it again",
 };
 
+/* Manual: Like `data-server-hung`, but new sessions fail with an error that does not mean "busy", or a
+ * file system of the server has failed or is read-only. */
 static const struct problem_type server_refusing = {
         .code = "data-server-refusing",
         .severity = SEVERITY_REDUNDANCY_LOST,

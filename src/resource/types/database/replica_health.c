@@ -12,6 +12,8 @@
  * failures during a switchover end sooner. */
 #define SERVER_FAILING_AFTER span_s(15)
 
+/* Manual: haven-data has not reported for 35 s, or not at all within 20 s of its start. Also raised when
+ * haven-data has been unable to query a running server for 35 s. */
 static const struct problem_type state_unknown = {
         .code = "data-state-unknown",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -20,6 +22,8 @@ static const struct problem_type state_unknown = {
         .remedy = "look for a hung disk or a stopped haven-data process on that node, and read havend's log",
 };
 
+/* Manual: For 15 s, a database server or DRBD device has failed to start or to replicate, or has been
+ * stopped in maintenance mode. The cause quotes the error. */
 static const struct problem_type server_failing = {
         .code = "data-server-failing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -27,6 +31,7 @@ static const struct problem_type server_failing = {
                 "fix the reported error; for details, read the logs of havend, the database server and the kernel on that node. haven keeps retrying, except in maintenance mode",
 };
 
+/* Manual: Less than 24 MB is free for a database or its log. The problem clears at 64 MB. */
 static const struct problem_type disk_full = {
         .code = "data-disk-full",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -34,12 +39,15 @@ static const struct problem_type disk_full = {
         .remedy = "free at least 64 MB on the file systems of the data directory and its log",
 };
 
+/* Manual: A PostgreSQL role, database or extension sets `synchronous_commit` so that a failover can lose
+ * its commits. */
 static const struct problem_type unsafe_commits = {
         .code = "data-unsafe-commits",
         .severity = SEVERITY_WARNING,
         .remedy = "set synchronous_commit = on for the listed roles, databases and extensions",
 };
 
+/* Manual: PostgreSQL has had WAL files that it cannot archive for 30 s. */
 static const struct problem_type archive_failing = {
         .code = "data-archive-failing",
         .severity = SEVERITY_WARNING,
@@ -47,6 +55,7 @@ static const struct problem_type archive_failing = {
         .remedy = "repair archive_command or its destination on that node",
 };
 
+/* Manual: UNLOGGED tables (PostgreSQL) or non-transactional tables (MariaDB) can lose rows in a failover. */
 static const struct problem_type tables_unprotected = {
         .code = "data-tables-unprotected",
         .severity = SEVERITY_WARNING,
@@ -54,6 +63,8 @@ static const struct problem_type tables_unprotected = {
                   "LOGGED (PostgreSQL) or ENGINE=InnoDB (MariaDB)",
 };
 
+/* Manual: The MariaDB primary is running with `binlog_do_db` or `binlog_ignore_db`, which excludes changes
+ * from replication. */
 static const struct problem_type changes_filtered = {
         .code = "data-changes-filtered",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -61,6 +72,8 @@ static const struct problem_type changes_filtered = {
                 "delete binlog_do_db and binlog_ignore_db from the MariaDB option files; then restart the group with 'haven stop GROUP' and 'haven start GROUP'",
 };
 
+/* Manual: PostgreSQL indexes were built with another collation version, or could not be rebuilt after a
+ * failover. */
 static const struct problem_type indexes_invalid = {
         .code = "data-indexes-invalid",
         .severity = SEVERITY_WARNING,
@@ -69,6 +82,8 @@ static const struct problem_type indexes_invalid = {
                 "rebuild the affected indexes with REINDEX on the primary; to keep collation versions from differing, use the same operating system release on all nodes",
 };
 
+/* Manual: A semi-synchronous MariaDB replica outside the cluster acknowledges commits, so no node can be a
+ * synchronous replica. */
 static const struct problem_type external_replica = {
         .code = "data-external-replica",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -76,6 +91,8 @@ static const struct problem_type external_replica = {
         .remedy = "set rpl_semi_sync_slave_enabled = 0 on the external replica, and restart its replication",
 };
 
+/* Manual: A configuration file of a running database server does not load, so the server would not start
+ * again. The cause names the file and the line. */
 static const struct problem_type config_invalid = {
         .code = "data-config-invalid",
         .severity = SEVERITY_WARNING,
@@ -83,6 +100,8 @@ static const struct problem_type config_invalid = {
         .remedy = "correct the database server's configuration on that node",
 };
 
+/* Manual: For 10 s, a database server's settings have not allowed it to work as the primary. For example,
+ * it does not listen on the virtual IP, or a replica could not connect to it with the required TLS. */
 static const struct problem_type promotion_blocked = {
         .code = "data-promotion-blocked",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -91,6 +110,8 @@ static const struct problem_type promotion_blocked = {
                 "on that node, correct the reported fault in the database server's configuration or files; restart the server only if the error message asks for a restart",
 };
 
+/* Manual: For 20 s, a replica's settings, access rules or available extensions have differed from those of
+ * the primary. */
 static const struct problem_type settings_differ = {
         .code = "data-settings-differ",
         .severity = SEVERITY_WARNING,
@@ -99,6 +120,8 @@ static const struct problem_type settings_differ = {
                 "use the same database configuration and extensions on all nodes, and reload the database servers",
 };
 
+/* Manual: For 15 s, a database server's configuration has had a change that takes effect only after a
+ * restart. */
 static const struct problem_type restart_pending = {
         .code = "data-restart-pending",
         .severity = SEVERITY_WARNING,
@@ -107,6 +130,7 @@ static const struct problem_type restart_pending = {
                 "run 'haven database restart GROUP', which restarts the replicas, switches over to one of them, and then restarts the former primary",
 };
 
+/* Manual: For 10 s, a replica has received changes without applying them, because replay is paused. */
 static const struct problem_type replay_paused = {
         .code = "data-replay-paused",
         .severity = SEVERITY_WARNING,
@@ -115,6 +139,8 @@ static const struct problem_type replay_paused = {
                 "run 'haven database resume GROUP' when the pause is no longer needed, for example after a backup",
 };
 
+/* Manual: For 30 s, a PostgreSQL replication slot has been left on a former primary, has been invalid or
+ * about to become invalid, or has been inactive while it retains more WAL than `max_wal_size`. */
 static const struct problem_type slot_stale = {
         .code = "data-slot-stale",
         .severity = SEVERITY_WARNING,
@@ -123,6 +149,8 @@ static const struct problem_type slot_stale = {
                 "restart the slot's consumer; if the slot is invalid or no longer needed, run SELECT pg_drop_replication_slot('NAME') on that node",
 };
 
+/* Manual: For 30 s, a PostgreSQL replica has lacked a replication slot of the primary, so a failover would
+ * lose that slot. */
 static const struct problem_type slot_missing = {
         .code = "data-slot-missing",
         .severity = SEVERITY_WARNING,
@@ -131,6 +159,7 @@ static const struct problem_type slot_missing = {
                 "for a physical slot, raise max_replication_slots. For a logical slot, use PostgreSQL 17 or later, enable the slot's failover option, sync_replication_slots and hot_standby_feedback, and start the consumer",
 };
 
+/* Manual: The PostgreSQL primary lacks a logical replication slot that a former primary had. */
 static const struct problem_type slot_lost = {
         .code = "data-slot-lost",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -138,6 +167,8 @@ static const struct problem_type slot_lost = {
                 "create the slot again, and reload its consumer from a full copy; if the slot is no longer needed, delete its name from haven.expected-slots in the primary's data directory",
 };
 
+/* Manual: For 5 s, DRBD has refused the connection to the other node, because that node's disk is too
+ * small or holds unrelated data, or because the shared secrets differ. */
 static const struct problem_type connection_refused = {
         .code = "data-connection-refused",
         .severity = SEVERITY_REDUNDANCY_LOST,

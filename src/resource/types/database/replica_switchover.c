@@ -8,6 +8,8 @@
  * during a shutdown havend waits only that long for its groups to begin stopping. */
 #define CATCH_UP_TIMEOUT span_s(60)
 
+/* Manual: A switchover was canceled because the replica did not catch up, and the replica is still
+ * lagging. */
 static const struct problem_type replica_lagging = {
         .code = "data-replica-lagging",
         .severity = SEVERITY_WARNING,

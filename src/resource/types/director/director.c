@@ -41,6 +41,8 @@ struct director_resource {
         struct loop_timer *poll_timer;
 };
 
+/* Manual: An ldirectord configuration file is missing or invalid on a node. Severity: `redundancy-lost`;
+ * `warning` while an earlier version stays in effect. */
 static const struct problem_type ldirectord_file_invalid = {
         .code = "ldirectord-file-invalid",
         .severity = SEVERITY_REDUNDANCY_LOST,

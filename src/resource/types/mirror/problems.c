@@ -10,6 +10,7 @@
 #define STATUS_STALE_AFTER        span_s(10)
 #define REPLICATION_STALLED_AFTER span_s(30)
 
+/* Manual: haven-mirror has not reported for 35 s, or not at all within 25 s of its start. */
 static const struct problem_type state_unknown = {
         .code = "mirror-state-unknown",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -21,6 +22,8 @@ static const struct problem_type state_unknown = {
 
 /* This problem does not set `disqualifies`, because mirror_update_eligibility() decides whether the node is
  * eligible, and might still allow a switchover to it. */
+/* Manual: For 20 s, a mirror's replica could not have taken over: it is incomplete or lags by more than
+ * `loss`. The cause names a busy or unreadable file. */
 static const struct problem_type replica_ineligible = {
         .code = "mirror-replica-ineligible",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -29,6 +32,8 @@ static const struct problem_type replica_ineligible = {
                 "fix the reported error, if any, and wait for the replica to catch up; 'haven mirror list' shows the files that are pending or cannot be replicated",
 };
 
+/* Manual: A node has changes that the mirror's primary never had, and does not replicate until an operator
+ * has [chosen a copy](mirror.md#diverged-files). */
 static const struct problem_type diverged = {
         .code = "mirror-diverged",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -37,6 +42,8 @@ static const struct problem_type diverged = {
                 "upgrade that node, so that haven can compare the files. To keep the primary's files instead, run 'haven files --accept-loss DIRECTORY' on the primary; the other node then quarantines its changes",
 };
 
+/* Manual: A replica's lag is still within the mirror's `loss` limit, but the replica has been disconnected
+ * or unable to receive a file for 40 s. */
 static const struct problem_type replication_stalled = {
         .code = "mirror-replication-stalled",
         .severity = SEVERITY_WARNING,
@@ -45,6 +52,7 @@ static const struct problem_type replication_stalled = {
                 "run 'haven mirror list' to see which files fail and why, and check the free space on that node; a failover would lose the changes that have not arrived on the replica",
 };
 
+/* Manual: A receiver outside the cluster has not been connected for 40 s. */
 static const struct problem_type receiver_disconnected = {
         .code = "mirror-receiver-disconnected",
         .severity = SEVERITY_WARNING,
@@ -54,6 +62,8 @@ static const struct problem_type receiver_disconnected = {
                   "configuration",
 };
 
+/* Manual: A node has [quarantined files](mirror.md#restoring-quarantined-files). The problem ends when all
+ * are restored or discarded. */
 static const struct problem_type files_quarantined = {
         .code = "mirror-files-quarantined",
         .severity = SEVERITY_WARNING,
@@ -62,54 +72,77 @@ static const struct problem_type files_quarantined = {
 
 /* The problems that haven-mirror detects itself (resource/mirror/problems.h). */
 static const struct problem_type helper_problem_types[] = {
+        /* Manual: A mirrored file on this node does not match its checksum or cannot be read, and has not
+         * been repaired. The cause names the file. */
         {.code = "mirror-files-damaged",
          .severity = SEVERITY_WARNING,
          .delay_s = 5,
          .remedy =
                  "check the node's disk, and run 'haven mirror verify --repair'; if no node has an intact copy, restore the file from a backup"},
+        /* Manual: A mirrored file does not match its checksum, but might be the right version. An operator
+         * must choose a version. */
         {.code = "mirror-files-differ",
          .severity = SEVERITY_WARNING,
          .delay_s = 5,
          .remedy =
                  "run 'haven mirror list', compare the files on the nodes, and choose a version as described under VERIFICATION in haven-mirror(5)"},
+        /* Manual: A program on the primary still sees the mirrored directory as read-only, or has lost its
+         * working directory, because the program started while that node was a replica. The cause names
+         * the program. */
         {.code = "mirror-program-read-only",
          .severity = SEVERITY_WARNING,
          .remedy =
                  "restart the program. To prevent a recurrence, make the program a resource of the group, or give it access to the parent of the mirrored directory; see haven-mirror(5), WRITE PROTECTION ON REPLICAS"},
+        /* Manual: A user or group that owns mirrored files is missing on a replica, or has another ID
+         * there and `owners = name` is not set. */
         {.code = "mirror-owners-differ",
          .severity = SEVERITY_WARNING,
          .delay_s = 5,
          .remedy =
                  "create each user and group on all nodes; use the same IDs, or set owners = name in the mirror section"},
+        /* Manual: Mirrored files have security attributes, and `security-attributes = replicate` is not
+         * set. */
         {.code = "mirror-attributes-not-replicated",
          .severity = SEVERITY_WARNING,
          .delay_s = 5,
          .remedy =
                  "set security-attributes = replicate in the mirror section; 'haven mirror list' shows the files"},
+        /* Manual: A mirror's manifest cannot be rebuilt, or was damaged again within 30 s of a rebuild. */
         {.code = "mirror-manifest-damaged",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,
          .remedy =
                  "check the disk that holds the manifest (the mirror's file index) for errors and free space; haven rebuilds the manifest automatically"},
+        /* Manual: For 15 s, the changes to a [continuously written
+         * file](mirror.md#logs-sqlite-databases-and-other-busy-files) have not reached the replicas within
+         * `loss`. The cause names the file. */
         {.code = "mirror-file-busy",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 15,
          .remedy =
                  "exclude the file from the mirror, make it smaller, or increase the setting 'loss' (the allowed replication lag). Alternatively, move the directory to XFS or btrfs, where haven can take a snapshot of a file that keeps changing"},
+        /* Manual: A mirrored directory contains a mount point, a database directory, an overlong path or a
+         * running virtual machine's disk that is not excluded. The other nodes lack those files. */
         {.code = "mirror-path-skipped",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,
          .remedy =
                  "the other nodes lack these files; move them out of the mirrored directory, or add the path to the mirror's 'exclude' setting and run 'haven reload'; 'haven mirror list' shows all skipped paths"},
+        /* Manual: For 20 s, a connected receiver has been unable to apply a change, or has lagged by more
+         * than `loss` and 30 s. The cause quotes the receiver's error. */
         {.code = "mirror-receiver-stalled",
          .severity = SEVERITY_WARNING,
          .delay_s = 20,
          .remedy =
                  "check the receiver's disk and its connection; 'systemctl status haven-mirror' on the receiver shows its state"},
+        /* Manual: A large part of a mirrored directory was [deleted](mirror.md#restoring-deleted-files)
+         * within ten minutes. The problem ends when the files are back, or after an hour. */
         {.code = "mirror-mass-deletion",
          .severity = SEVERITY_WARNING,
          .remedy =
                  "if the deletion was a mistake, run 'haven mirror restore PATH'; otherwise no action is needed, and this warning clears automatically"},
+        /* Manual: The last run of a mirror's `on-change` command on that node has failed. The cause quotes
+         * its last line of output. */
         {.code = "mirror-on-change-failed",
          .severity = SEVERITY_WARNING,
          .remedy =

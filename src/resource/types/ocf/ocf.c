@@ -675,6 +675,7 @@ static void on_stop_probe_done(struct program_resource *p, const struct action_r
 
 bool ocf_report_agent_problems(struct resource *r, const struct problem_sink *to)
 {
+        /* Manual: An OCF agent reports that its resource is running but degraded. */
         static const struct problem_type resource_degraded = {
                 .code = "resource-degraded",
                 .severity = SEVERITY_WARNING,

@@ -15,6 +15,8 @@
 /* Printed by check_binary in the agents' shell library. */
 #define MISSING_COMMAND_PREFIX "couldn't find command: "
 
+/* Manual: The probe of an OCF agent on a standby node reports "not installed" or "not configured". See
+ * haven-agents(5). */
 static const struct problem_type agent_cannot_run = {
         .code = "agent-cannot-run",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -23,6 +25,7 @@ static const struct problem_type agent_cannot_run = {
                 "on that node, install or configure whatever the OCF agent reports as missing, or correct the agent's parameters",
 };
 
+/* Manual: The probe of an OCF agent on a standby node hangs or cannot be started. See haven-agents(5). */
 static const struct problem_type agent_probe_failed = {
         .code = "agent-probe-failed",
         .severity = SEVERITY_WARNING,

@@ -199,6 +199,8 @@ static const char *promotable_status_detail(const struct resource *r)
 
 static void promotable_report_problems(struct resource *r, const struct problem_sink *to)
 {
+        /* Manual: For 30 s, the replica of a promotable resource has not been running on a node, or no
+         * replica has had a promotion score of 0 or more. */
         static const struct problem_type instance_not_promotable = {
                 .code = "instance-not-promotable",
                 .severity = SEVERITY_REDUNDANCY_LOST,
@@ -206,6 +208,8 @@ static void promotable_report_problems(struct resource *r, const struct problem_
                 .remedy = "repair the service on that node so that it can be promoted; 'haven events' there "
                           "shows what the OCF agent reports",
         };
+        /* Manual: For 15 s, the replica of a promotable resource has not replicated, or could not be
+         * asked. See haven-agents(5). */
         static const struct problem_type instance_not_replicating = {
                 .code = "instance-not-replicating",
                 .severity = SEVERITY_REDUNDANCY_LOST,

@@ -46,6 +46,8 @@ struct storage_health {
         instant overdue_at; /* When the running health check counts as hung. */
 };
 
+/* Manual: On a node that does not have the file system mounted, its device or disk heartbeat partition is
+ * missing, unreadable, write-protected or in use, or the check hangs. */
 static const struct problem_type device_unusable = {
         .code = "filesystem-device-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -54,6 +56,7 @@ static const struct problem_type device_unusable = {
                 "on that node, make sure that the device is present, responding, writable and not in use; if it is the wrong device, correct the setting 'device' or 'lease' (the partition for the disk heartbeat)",
 };
 
+/* Manual: The mount point is not a directory, cannot be created, or has another file system mounted on it. */
 static const struct problem_type mount_point_unusable = {
         .code = "filesystem-mount-point-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -62,6 +65,8 @@ static const struct problem_type mount_point_unusable = {
                 "on that node, make sure that the mount point is an accessible directory with nothing mounted on it",
 };
 
+/* Manual: The device is blank, its contents do not match `type` or `key`, or the running kernel does not
+ * support the file system. */
 static const struct problem_type type_unusable = {
         .code = "filesystem-type-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -70,6 +75,7 @@ static const struct problem_type type_unusable = {
                 "check that the device is the intended disk, that the settings 'type' (file system type) and 'key' (LUKS key file) match it, and that the modules of the running kernel are installed",
 };
 
+/* Manual: The node's LUKS key file does not unlock the device, or cryptsetup fails to test it. */
 static const struct problem_type key_unusable = {
         .code = "filesystem-key-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -78,6 +84,7 @@ static const struct problem_type key_unusable = {
                 "copy the correct key file to that node, and test it with 'cryptsetup open --test-passphrase --key-file FILE DEVICE'",
 };
 
+/* Manual: The kernel has found errors in a mounted ext4 file system. */
 static const struct problem_type filesystem_errors = {
         .code = "filesystem-errors",
         .severity = SEVERITY_WARNING,
@@ -85,6 +92,7 @@ static const struct problem_type filesystem_errors = {
                   "mounts the file system again",
 };
 
+/* Manual: The active node cannot write the disk heartbeat or verify its SCSI reservation. */
 static const struct problem_type guard_failing = {
         .code = "filesystem-guard-failing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -92,12 +100,15 @@ static const struct problem_type guard_failing = {
         .remedy = "check the disk and the paths to it on that node",
 };
 
+/* Manual: The NFS server is running, but clients cannot mount one of its exports. */
 static const struct problem_type export_unavailable = {
         .code = "nfs-export-unavailable",
         .severity = SEVERITY_SERVICE_DOWN,
         .remedy = "correct the setting 'export' or the exported directory, and restart the group",
 };
 
+/* Manual: The file system for the client recovery records is full or read-only, so clients can lose their
+ * locks in a failover. */
 static const struct problem_type state_unwritable = {
         .code = "nfs-state-unwritable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -105,6 +116,7 @@ static const struct problem_type state_unwritable = {
                 "make sure that the directory is writable and has free space, or set 'state' (where the NFS server stores its client recovery records) to a directory on another file system of the group",
 };
 
+/* Manual: NFS-Ganesha is installed without its VFS module. */
 static const struct problem_type module_missing = {
         .code = "nfs-module-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -112,6 +124,7 @@ static const struct problem_type module_missing = {
         .remedy = "install the package nfs-ganesha-vfs on that node",
 };
 
+/* Manual: Another NFS server answers on the port, on a node that does not run the group. */
 static const struct problem_type port_in_use = {
         .code = "nfs-port-in-use",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -119,6 +132,8 @@ static const struct problem_type port_in_use = {
         .remedy = "run 'systemctl disable --now nfs-server nfs-ganesha' on that node",
 };
 
+/* Manual: A node could not start a server with `nfsv3 = yes`: rpcbind is not running, rpc.statd is not
+ * installed, or another NFSv3 service is running. */
 static const struct problem_type locking_unavailable = {
         .code = "nfs-locking-unavailable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -127,6 +142,7 @@ static const struct problem_type locking_unavailable = {
                 "on that node, install the packages rpcbind and nfs-common, unmount all NFSv3 mounts that use locks, and run 'systemctl enable --now rpcbind' and 'systemctl mask --now rpc-statd'",
 };
 
+/* Manual: The helper program that checks a file system or an NFS server could not be run, or has crashed. */
 static const struct problem_type check_failed = {
         .code = "storage-check-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -135,6 +151,7 @@ static const struct problem_type check_failed = {
                 "make sure that haven's helper programs are installed on that node, and that the node has not run out of memory or processes",
 };
 
+/* Manual: The brick of an online node is not connected. */
 static const struct problem_type brick_offline = {
         .code = "gluster-brick-offline",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -143,6 +160,7 @@ static const struct problem_type brick_offline = {
                 "on that node, check that the brick's disk is mounted and that glusterd is running (see /var/log/glusterfs/bricks); when the brick directory is intact, run 'gluster volume start VOLUME force'",
 };
 
+/* Manual: All bricks are connected, but consecutive health checks have found files that need healing. */
 static const struct problem_type heal_pending = {
         .code = "gluster-heal-pending",
         .severity = SEVERITY_WARNING,
@@ -151,6 +169,7 @@ static const struct problem_type heal_pending = {
                 "keep all nodes running until the files are healed; 'gluster volume heal VOLUME info' lists them",
 };
 
+/* Manual: GlusterFS cannot decide which copy of a file is correct. */
 static const struct problem_type split_brain = {
         .code = "gluster-split-brain",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -158,6 +177,8 @@ static const struct problem_type split_brain = {
                 "list the files with 'gluster volume heal VOLUME info split-brain', and choose the correct copy of each",
 };
 
+/* Manual: glusterd does not report the heal status, or a health check of the volume has returned no result
+ * for 25 s. */
 static const struct problem_type status_unknown = {
         .code = "gluster-status-unknown",
         .severity = SEVERITY_WARNING,

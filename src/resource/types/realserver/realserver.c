@@ -20,6 +20,7 @@ struct realserver_resource {
         char owner_id[192];
 };
 
+/* Manual: The `device` of a `realserver` resource does not exist on a node. */
 static const struct problem_type realserver_interface_missing = {
         .code = "realserver-interface-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,

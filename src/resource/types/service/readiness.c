@@ -14,6 +14,7 @@
 
 #define LOAD_STATE_QUERY_TIMEOUT span_s(15)
 
+/* Manual: A node of a group with `service` resources cannot query systemd. */
 static const struct problem_type systemd_unreachable = {
         .code = "systemd-unreachable",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -23,6 +24,7 @@ static const struct problem_type systemd_unreachable = {
                 "check that systemd and D-Bus are running on that node, for example with 'systemctl status dbus'",
 };
 
+/* Manual: The unit of a `service` resource is missing, masked or invalid on a node. */
 static const struct problem_type unit_not_loadable = {
         .code = "unit-not-loadable",
         .severity = SEVERITY_REDUNDANCY_LOST,
