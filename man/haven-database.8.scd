@@ -2,7 +2,7 @@ haven-database(8)
 
 # NAME
 
-haven database - pause, restart, rebuild or restore a PostgreSQL or MariaDB server
+haven-database - pause, restart, rebuild or restore a PostgreSQL or MariaDB server
 
 # SYNOPSIS
 
@@ -20,12 +20,11 @@ haven database - pause, restart, rebuild or restore a PostgreSQL or MariaDB serv
 
 # DESCRIPTION
 
-*haven database* runs a routine operation on the database server of _GROUP_ on _NODE_, prints its progress, and returns when the operation
-has finished. You can run the command on any node that has a network link to _NODE_. To run any operation except *status*, you must be root,
-in group ID 0, or listed in the *operators* setting of *haven.conf*(5). These operations are recorded in *haven events*.
+*haven database* runs an operation on the database server of _GROUP_ on _NODE_, prints its progress, and returns when it has finished. Run
+it on any node that has a network link to _NODE_. Except for *status*, it requires root, group ID 0 or an entry in *operators*, and is
+recorded in *haven events*.
 
-Each server runs one operation at a time. If you interrupt *haven database*, the step that is already running on a server completes, but no
-further step begins. For example, if you interrupt *haven database adopt*, the group is not started.
+Each server runs one operation at a time. If you interrupt the command, the current step completes, but no further step begins.
 
 # OPERATIONS
 
@@ -33,48 +32,38 @@ further step begins. For example, if you interrupt *haven database adopt*, the g
 	Shows what each server is doing, and whether a restart is pending.
 
 *pause* _GROUP_ _NODE_ [*for* _DURATION_]
-	Stops applying changes on a replica. The replica still receives and acknowledges every write, so it stays synchronous and a failover to
-	it loses nothing. A failover to a paused replica takes longer than usual, because the replica must first apply its backlog. *haven
-	health* reports the pause as a problem. A PostgreSQL replica cannot be paused if *synchronous_commit* is *remote_apply*, because commits
-	would wait for the replica. A MariaDB replica that is not synchronous cannot become synchronous until its pause ends.
+	Stops applying changes on a replica, which *haven health* reports as a problem. The replica still acknowledges every write and stays
+	synchronous, but a failover must first apply its backlog. A PostgreSQL replica cannot be paused if *synchronous_commit* is
+	*remote_apply*, because commits would wait for the replica. A MariaDB replica that is not synchronous cannot become synchronous until
+	its pause ends.
 
-	Without a _DURATION_, the pause has no time limit. haven ends a pause early if the primary fails or another node becomes the primary.
-	The pause also ends if the replica's disk is almost full, or if haven must restart the replica or its replication.
+	A pause ends after _DURATION_, if given. It ends early if the primary fails or changes, if the replica's disk is almost full, or if
+	haven must restart the replica or its replication.
 
-	If you run *pg_wal_replay_pause()* or *STOP SLAVE SQL_THREAD* on a replica yourself, haven treats that as a pause without a time limit.
-	A plain *STOP SLAVE* would also keep the replica from acknowledging writes. haven therefore starts replication again after *STOP SLAVE*,
-	except in maintenance mode.
+	*pg_wal_replay_pause()* and *STOP SLAVE SQL_THREAD* count as a pause without a limit. After a plain *STOP SLAVE*, haven starts
+	replication again, except in maintenance mode.
 
 *resume* _GROUP_ _NODE_
-	Ends a pause. If a pause that you began with *haven database pause* has expired or was ended early, the next *resume* fails and says why
-	the pause ended. The failure warns you that a backup taken during the pause might be inconsistent.
+	Ends a pause. If a pause of *haven database pause* has already ended, the command fails and says why, because a backup that was taken
+	meanwhile might be inconsistent.
 
 *restart* _GROUP_ [_NODE_]
-	Restarts the server on _NODE_, or all servers in turn. The configuration of each server is checked before any server stops. haven
-	restarts the replicas first, and waits until each one is replicating again before it stops the next server. When a synchronous replica
-	stops, commits on the primary block for about the cluster's failure timeout (setting *dead*). Finally, haven switches over to another
-	node as *haven move* does, and restarts the former primary as a replica.
+	Restarts the server on _NODE_, or all servers in turn, after checking the configuration of each. haven restarts the replicas one by one,
+	switches over, and restarts the former primary. When a synchronous replica stops, commits block for about the failure timeout.
 
-	PostgreSQL does not allow a replica to have a lower *max_connections*, or a lower value of a similar limit, than its primary. If you
-	have lowered such a limit, the new primary applies the value during the switchover. Only then can the replicas use the lower value, so
-	haven restarts them a second time.
+	If you have lowered a limit such as PostgreSQL's *max_connections*, the replicas restart a second time; see *haven-postgresql*(5).
 
 *rebuild* _GROUP_ _NODE_ [*--accept-loss*]
-	Replaces a replica's data with a new copy of the primary's data, and waits until the replica is back in service. If the disk has room
-	for both the old data and the new copy, the old data stays in place until the copy is complete. haven then keeps or deletes the old data
-	as described in *haven-postgresql*(5) and *haven-databases*(5).
+	Replaces a replica's data with a copy of the primary's, and waits until the replica is back in service. If the disk has room, the old
+	data stays until the copy is complete, and is then kept or deleted as *haven-postgresql*(5) and *haven-databases*(5) describe.
 
-	If the new copy does not fit next to the old data, haven must delete the old data first. haven does so only if it can verify that the
-	primary has every change in the old data, or if you give *--accept-loss*. Otherwise, *rebuild* fails. After its old data is deleted, the
-	node has no usable data until the copy is complete. Rebuilding a delayed replica always requires *--accept-loss*, because the replica
-	might still have data that has been deleted on the primary.
+	Otherwise, haven must delete the old data first. It does so only if it can verify that the primary has every change, or with
+	*--accept-loss*. Rebuilding a delayed replica always requires that option.
 
 *adopt* _GROUP_ _NODE_ *--accept-loss*
-	Starts the group with _NODE_ as the primary, using whatever data is in that node's data directory. Use this operation for point-in-time
-	recovery. First run *haven stop*, and wait until *haven database status* shows that the servers have stopped. Then restore the data
-	directory on one node, and run *adopt* for that node. The other nodes become replicas of _NODE_. Writes that are newer than the restored
-	data disappear from the database, but the other nodes keep their old data; see *Data that an operator did not choose* in
-	*haven-databases*(5).
+	Starts the group with the data that is on _NODE_, for a point-in-time recovery. First run *haven stop*, wait until *haven database
+	status* shows that the servers have stopped, and restore the data directory. The other nodes become replicas, and keep their old data as
+	*haven-databases*(5) describes.
 
 	For PostgreSQL, haven first runs *pg_verifybackup* on the database files if the backup has a _backup_manifest_. It then recovers the
 	backup in single-user mode. If you have created _recovery.signal_, haven afterwards comments out *restore_command* and the recovery
@@ -95,8 +84,8 @@ copying or rewinding. With *synchronous-strict*, commits wait for as long as the
 	database loses every write that is not in the data directory on _NODE_.
 
 *--json*
-	Prints one JSON object per line. Each JSON object that reports progress has the members *operation*, *group*, *node* (null for the whole
-	group), *state* and *text*. *state* is *running*, except in the last line, where it is *done* or *failed*.
+	Prints one JSON object per line, with the members *operation*, *group*, *node* (null for the whole group), *state* and *text*. *state*
+	is *running*, except in the last line, where it is *done* or *failed*.
 
 	*haven database status* prints one JSON object for each node, with the members *node*, *role*, *text*, *paused*, *restart_pending* and
 	*operation*. *role* has the same values as in *haven status --json*. *operation* is null if no operation is running.

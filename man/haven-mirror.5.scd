@@ -17,67 +17,36 @@ group web {
 
 # DESCRIPTION
 
-A *mirror* section replicates a directory asynchronously. The node that runs the group is called the primary, and applications change the
-files only on that node. Every other node of the group is a replica and writes the same changes to its own disk shortly afterward. When the
-primary fails, a replica takes over with its copy of the files. Neither a shared disk nor fencing is required. If a former primary changes
-files after the failover, the changed files are set aside (quarantined) when that node returns (see *QUARANTINED FILES*).
+A *mirror* section replicates a directory asynchronously. Applications change the files on the primary, the node that runs the group, and
+the other nodes apply the changes shortly afterward. When the primary fails, a replica takes over with its copy of the files. Neither a
+shared disk nor fencing is required.
 
-Each file is replaced atomically on a replica, except that appends and changes of attributes are applied in place. Renaming a file or
-directory copies no content. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated with
-the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. To
-replicate other databases, see *haven-databases*(5).
+Each file is replaced atomically on a replica, except that appends and changes of attributes are applied in place. Permissions, owners,
+timestamps, links, ACLs and user extended attributes are replicated with the file. Changes that span several files are not atomic, so a
+mirror cannot replicate a database other than SQLite; see *haven-databases*(5).
 
-At most 64 extended attributes and ACLs of a file are replicated, with at most 32 KiB in all. A file whose attribute names alone exceed 8
-KiB is replicated without attributes. haven does not report attributes that exceed these limits.
-
-On the primary, haven learns of changed files from kernel notifications. The kernel does not report every change. For example, it does not
-report a write through a hard link outside the directory, or a write to a memory-mapped file that stays open. A periodic full scan of the
-directory finds these changes. The scan runs once a minute in small trees and less often in large trees: with a million files, once every
-half hour. The interval between scans exceeds half an hour only if a single scan takes more than three minutes.
-
-The primary also scans the directory before every switchover. If the primary gets an error while reading the mirrored files, it scans the
-directory again within a second, and then at increasing intervals. Each replica also scans its own copy of the directory periodically, as
-often as the primary does. A replica continues to receive changes from the primary while it scans. Replication pauses only while the scan
-lists the files of a single very large directory.
+The primary learns of changes from kernel notifications. A periodic scan on every node finds the rest, such as writes through an outside
+hard link or to an open memory-mapped file. The scan runs once a minute in small trees, and every half hour with a million files; the
+interval is longer only if a scan takes more than three minutes. A read error causes a scan within a second.
 
 # SECTIONS
 
 ## mirror
 
-A *mirror* _DIRECTORY_ section in a group replicates the directory tree at _DIRECTORY_. The directory must exist on every node of the group.
-User and group IDs must be the same on all nodes, unless you set *owners = name*.
+A *mirror* _DIRECTORY_ section replicates that directory tree, which must exist on every node of the group.
 
 *loss* = _TIME_
-	The maximum replication lag at which a replica is allowed to take over automatically. The lag is the time between two moments: when the
-	replica last had all of the primary's changes, and the primary's last heartbeat or the stop of its services. If the lag exceeds this
-	limit, the group does not start on the replica, and *haven status* shows what the group is waiting for.
-
-	If haven cannot read a changed file on the primary, it cannot send the change, and the lag of all replicas grows. For example, haven
-	cannot read a complete file while a program keeps rewriting it faster than haven reads. After a read error on the primary, haven might
-	have missed a change, and also counts the replicas as lagging. If the kernel cannot notify haven of changed files, haven finds changes
-	only by scanning the directory. The time since the last full scan then counts as replication lag. haven replicates a continuously
-	growing file, such as a log, at intervals and not after every write. The interval is ten times as long as haven last needed to read the
-	file, and at least one second. If a server keeps its log open for appending, haven usually reads only the new part. If a program reopens
-	its log for each write, haven reads the whole log each time, which increases the replication lag. Rotate such logs before they reach a
-	gigabyte, or increase the *loss* setting.
-
-	While a program is still writing a new file of one megabyte or more, the replicas do not immediately count as lagging for lack of that
-	file. The missing file begins to add to the lag when the program closes it, or after ten seconds, whichever comes first.
-
-	If the lag of several replicas is within the *loss* limit, the group fails over to the replica with the newest files. If the replica
-	with the newest files cannot run the group, haven chooses another replica.
-
-	Range: 0s to 720h. Default: 5s.
+	The greatest lag at which a replica takes over automatically. The lag is the time from when the replica last had all changes to the
+	primary's last heartbeat or the stop of its services; see also *BUSY FILES*. Of several eligible replicas, the one with the newest files
+	takes over. Range: 0s to 720h. Default: 5s.
 
 *port* = _NUMBER_
-	The TCP port to which replicas connect on the primary. Replicas use the first heartbeat link on which the primary answers, and change
-	to another link when that one fails. All mirrors can share one port.
+	The TCP port of the primary. Replicas use the first heartbeat link on which it answers. All mirrors can share one port.
 	Range: 1 to 65535. Default: 6694.
 
 *rate* = _NUMBER_
-	The bandwidth limit for each replica, in bytes per second, such as 2M. Use it to leave capacity for heartbeats and clients on a
-	slow link. While files change faster than this rate, the replication lag grows (see the *loss* setting).
-	Range: 10K or more, or 0 for no limit. Default: 0.
+	The bandwidth limit for each replica, in bytes per second, such as 2M. It leaves capacity for heartbeats on a slow link, but can
+	increase the lag. Range: 10K or more, or 0 for no limit. Default: 0.
 
 *receivers* = _LIST_
 	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
@@ -95,124 +64,90 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	this limit. Default: 10M.
 
 *keep-deleted* = _TIME_
-	The time for which replicas keep deleted files, so that *haven mirror restore* can bring them back; see *COMMANDS*. Renamed files and
-	the old contents of overwritten files are not kept. Range: 1s to 365d, or *off*. Default: 1d.
+	The time for which replicas keep deleted files; see *DELETED FILES*. Range: 1s to 365d, or *off*. Default: 1d.
 
 *keep-deleted-size* = _NUMBER_
-	The space, in bytes, that deleted files can use on each replica. To decide which files to remove at this limit, haven divides the
-	deleted files into shares. A share consists of one user's files in one top-level directory. haven first removes the oldest files of the
-	largest share, so that one user's deletions do not displace the files of other users. haven tracks the sizes of the shares in a hash
-	table with 1024 entries, so two shares are occasionally counted as one. A deleted file is not kept if it is larger than the limit. Nor
-	is it kept if haven could make room only by shrinking another share to less than the size of that file. Kept files are also removed
-	while less than 5% of the file system's space (at most 8 GiB) or inodes is free, and when replication needs the space. Default: 1G.
+	The space, in bytes, that deleted files can use on each replica. Default: 1G.
 
 *on-change* = _COMMAND_
-	A command that runs as root on each replica and receiver after that server has applied changes. The environment variable *HAVEN_MIRROR*
-	contains the directory, and *HAVEN_NODE* contains the server's name. Only one run is active at a time, and a run is killed after five
-	minutes. A failed run is repeated after 10 seconds, and then at growing intervals of up to ten minutes. On a cluster node,
-	*haven health* reports a failure as *mirror-on-change-failed*. On a receiver, the failure appears in the log and in *systemctl status
-	haven-mirror*. Default: none.
+	A command that runs as root on each replica and receiver after it has applied changes. *HAVEN_MIRROR* contains the directory, and
+	*HAVEN_NODE* the server's name. Only one run is active at a time, and a run is killed after five minutes. A failed run is reported, and
+	repeated at intervals that grow from 10 seconds to ten minutes. Default: none.
 
 *on-change-delay* = _TIME_
 	The time without further changes after which the *on-change* command runs. If the changes never pause, the command runs after 15 times
 	this delay. Range: 0s to 1h. Default: 2s.
 
 *owners* = _KEYWORD_
-	Whether the owner and group of a file are replicated by *number* or by *name*. With *number*, files have the same numeric IDs on all
-	nodes. *haven health* then reports a problem if a user or group that owns files has a different ID on a replica, or does not exist
-	there. With *name*, each replica looks up the user or group name and gives the file its local ID for that name. The IDs in ACLs are
-	translated in the same way. An ID that has no name on the primary is replicated unchanged. The ID also stays unchanged if its name does
-	not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the replica updates the IDs of the
-	affected files. With *name*, replication pauses if haven has to look up a user or group for the first time and the name service (such as
-	LDAP) does not answer. With *number*, haven checks at most 65536 user and group IDs for differences between the nodes. With *name*, once
-	haven has seen 65536 IDs, it does not track further IDs that have no name. If you later create a user or group for such an ID, a replica
-	might update the ownership of those files only when it reconnects to the primary. Default: number.
+	Whether owners, groups and the IDs in ACLs are replicated by *number* or by *name*. With *number*, *haven health* reports an owner whose
+	ID differs or is missing on a replica. With *name*, each replica uses its own ID for the name, and updates its files when a user is
+	created or renumbered. An ID stays unchanged if it has no name on the primary, or if the replica lacks the name, which is reported.
+	Replication pauses while the name service does not answer for a new name. haven tracks 65536 IDs; the files of further IDs might be
+	updated only when the replica reconnects. Default: number.
 
 *security-attributes* = _KEYWORD_
 	Whether to *report* or to *replicate* extended attributes in the _security_ namespace, such as SELinux labels and Samba's
-	_security.NTACL_. With *report*, replicas do not receive these attributes, *haven health* reports a problem, and *haven mirror list*
-	shows up to 1000 of the files that have such attributes. File capabilities are always replicated. _security.ima_, _security.evm_ and the
-	attributes of symbolic links are never replicated. Default: report.
+	_security.NTACL_. With *report*, *haven health* reports a problem, and *haven mirror list* shows up to 1000 such files. File
+	capabilities are always replicated. _security.ima_, _security.evm_ and the attributes of symbolic links are never replicated.
+	Default: report.
 
 *start-wait* = _TIME_
-	With *arbiter ping* or *arbiter none*, the time for which a former primary that boots alone waits for the other nodes, which might have
-	newer files. The node then starts the group with its own files (see *Diverged files*). Range: 0s to 1h. Default: 45s.
+	With *arbiter ping* or *arbiter none*, the time for which a former primary that boots alone waits for the other nodes before it starts
+	with its own files. Range: 0s to 1h. Default: 45s.
 
 *start-timeout* = _TIME_
-	Time allowed for a node to become the primary. A start that takes longer is treated as failed. In a switchover, haven waits for the
-	target node to catch up for this long or for one minute, whichever is shorter (see *SWITCHOVER*).
-	Range: 1s to 1h. Default: 30s.
+	Time allowed for a node to become the primary; see also *SWITCHOVER*. Range: 1s to 1h. Default: 30s.
 
 *stop-timeout* = _TIME_
-	If stopping the mirror makes no progress for this long, haven treats the stop as failed. Before the mirror stops on the primary, the
-	primary waits for all connected replicas to receive its last changes. This wait is limited to one third of *stop-timeout* (10 seconds by
-	default), after which the mirror stops even if a replica has not caught up. In a switchover, there is no fixed limit for sending the
-	last changes to the node that will take over. The primary gives up on that node only if the transfer stalls for one third of
-	*stop-timeout*. Once that node has all changes, the primary waits at most one second for the others. Range: 1s to 1h. Default: 30s.
+	Time for which a stop may make no progress. A stopping primary waits a third of this time for its replicas. In a switchover, it waits
+	for the target for as long as the transfer does not stall for that third, and then one second for the others. Range: 1s to 1h.
+	Default: 30s.
 
 ## check mirror
 
-This health check verifies that a server's copy of a *mirror* is up to date with the primary. In a load balancer's *pool*, the check keeps
-clients away from a server whose files are out of date. The primary always passes the check, because its files are up to date by definition.
+This health check verifies that a server's copy of a *mirror* is up to date, for example in a load balancer's *pool*. The primary always
+passes.
 
-The check queries the haven-mirror process on the server without encryption. The reply describes the replication lag, but contains no file
-names. Anyone who can reach the port can therefore find out whether a directory is mirrored on that server and how far the server lags. If
-that is a concern, restrict access to the port. *haven firewall* (see *haven*(8)) generates firewall rules that restrict access to the
-mirror's port. However, these rules do not restrict the port if the mirror replicates to servers outside the cluster (the *receivers*
-setting).
+The query is not encrypted, and anyone who can reach the port can learn whether a directory is mirrored and how far it lags, but no file
+names. The rules of *haven firewall* restrict the port unless the mirror has *receivers*.
 
 *address* = _HOST_
 	The address of the server. If the server is a cluster node, use the first address that is listed in its *node* section. Required.
 
 *port* = _NUMBER_
-	The TCP port of the mirror (the *port* setting of the *mirror* section). In a load balancer's pool, other checks use the real server's
-	port by default, but this check does not. Range: 1 to 65535. Default: 6694.
+	The mirror's *port*, even in a pool. Range: 1 to 65535. Default: 6694.
 
 *path* = _PATH_
 	The mirrored directory. Required.
 
 *behind* = _TIME_
-	The check fails if the server's files have been out of date for longer than this time. It also fails if the server has had no contact
-	with the primary for that long.
-	Range: 0s to 720h. Default: 10s.
+	The check fails if the server has been out of date, or without contact to the primary, for longer than this. Range: 0s to 720h.
+	Default: 10s.
 
 *files* = _NUMBER_
-	The number of missing files that the check tolerates. Up to this many files can be missing on the server without failing the check, even
-	for longer than the time limit in *behind*.
-	Range: 0 to 1000000000. Default: 0.
+	The number of files that can be missing for longer than *behind*. Range: 0 to 1000000000. Default: 0.
 
 ## gluster
 
-A *gluster* _VOLUME_ section in a group defines a GlusterFS volume. Use a GlusterFS volume instead of a *mirror* section if several nodes
-must write to the files. Every node has the volume mounted and can write to it at any time. The group needs *everywhere = yes* and at least
-three nodes, each with the package _glusterfs-server_.
+A *gluster* _VOLUME_ section defines a GlusterFS volume, to which every node can write at any time. The group needs *everywhere = yes* and
+at least three nodes, each with the package _glusterfs-server_.
 
-Three nodes each store a replica of every file. These are the first three nodes in the group's node list at the time the volume is created.
-The volume can be read and written only while at least two of these three nodes are available (quorum). Every write waits for all available
-replicas, and writing a small file takes 10 ms or more. The volume is therefore suited to large files that are mostly read, and not to
-databases.
+The first three nodes at the creation of the volume each store every file, and two of them must be available. Every write waits for all
+available replicas, and writing a small file takes 10 ms or more. The volume is therefore suited to large files that are mostly read, and
+not to databases.
 
-All nodes of the group must be online when the volume is started for the first time. The first node in the group's node list then creates
-the GlusterFS trusted storage pool and the volume. haven starts glusterd if it is not already running. You can therefore leave the glusterd
-unit enabled, or disable it with *systemctl disable --now glusterd*. *haven status* reports replicas that are offline, files that are being
-healed, and files in split brain (the replicas differ, and GlusterFS cannot tell which is correct).
+All nodes must be online at the first start, when the first node creates the trusted storage pool and the volume. haven starts glusterd if
+it is not running. *haven status* reports offline replicas, and files that are being healed or are in split brain.
 
-Before a node stops using the volume, it waits until the GlusterFS replicas on all other nodes are online and healed (up to date). This wait
-applies when you put the node in standby, stop havend on it, or shut it down. A rolling upgrade therefore neither loses files nor makes the
-volume unavailable. The stopping node waits for the other GlusterFS replicas for at most two thirds of *stop-timeout* (40 seconds by
-default). After that time, the node stops using the volume even if another replica is still offline or out of date. *haven events* then
-reports which replicas were not online or not healed.
+Before a node stops using the volume, as in standby or at shutdown, it waits until the other replicas are online and healed. The wait is
+limited to two thirds of *stop-timeout*, after which *haven events* names the replicas that were not ready.
 
-To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and
-*systemctl enable --now havend*. The other nodes then accept the reinstalled node and copy the volume's files to it. The reinstalled node is
-accepted and refilled automatically only if two conditions are met. The directory that stores the replica on the reinstalled node (setting
-*brick*) must be empty. In addition, a majority of the other nodes must still list that directory as part of the GlusterFS volume. If either
-condition is not met, *haven events* on the new node explains what to do. *haven status* reports the new node as being healed until the node
-has all files.
+To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and *systemctl
+enable --now havend*. The node is refilled automatically if its *brick* is empty and a majority of the other nodes still list it in the
+volume. Otherwise, *haven events* on that node explains what to do.
 
-If you replaced only the disk that stores a node's replica (the *brick* directory), haven does not copy the files to the new disk
-automatically. The reason is that haven cannot know whether the right disk is mounted. Mount the new disk, and run these commands on that
-node, with the node's own address:
+If you replaced only the disk of a *brick*, haven cannot know whether the right disk is mounted. Mount it, and run these commands with that
+node's address:
 
 ```
 gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures start
@@ -220,8 +155,8 @@ gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures \
 	10.0.0.3:/var/lib/gluster/pictures commit force
 ```
 
-When a node stops responding, writes to the volume block until the GlusterFS option _network.ping-timeout_ expires. haven sets this option
-to the cluster's failure timeout (the setting *dead*), rounded up to whole seconds, with a minimum of two seconds.
+When a node stops responding, writes block for GlusterFS's _network.ping-timeout_. haven sets it to the failure timeout, rounded up to whole
+seconds, and at least two seconds.
 
 GlusterFS traffic is not encrypted. Give the nodes a private network, and block access from other hosts to ports 24007 and 49152 to 60999.
 
@@ -249,19 +184,17 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	result. Range: 1s to 1h. Default: 2m.
 
 *start-timeout* = _TIME_
-	Time allowed for the volume to start. A start that takes longer is treated as failed. Range: 1s to 1h. Default: 5m.
+	Time allowed for the volume to start. Range: 1s to 1h. Default: 5m.
 
 *stop-timeout* = _TIME_
-	Time allowed for the volume to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
+	Time allowed for the volume to stop. Range: 1s to 1h. Default: 1m.
 
 # COMMANDS
 
 Run *haven mirror* as root on any node of the mirror's group. _PATH_ is a mirrored directory, or a file or directory inside one. Without
 _PATH_, an operation applies to all mirrors. The exit status is 1 if the operation fails or a node does not answer, and 3 if this machine
-does not run the mirror. With *--json*, each line of output is one JSON object with the members *mirror* and *changed* (see
-*haven-scripts*(7)). If a file name is not printable
-UTF-8, the member *path* contains a printable form of the name, and *path_hex* contains the exact bytes. The command uses a socket in the
-directory of havend's control socket, so specify *-s* if havend runs with *--run-dir*.
+does not run the mirror. With *--json*, each line is one JSON object with the members *mirror* and *changed* (*haven-scripts*(7)). For a
+name that is not printable UTF-8, *path* has a printable form and *path_hex* the exact bytes. Specify *-s* if havend runs with *--run-dir*.
 
 *haven mirror list* [_PATH_...] [*--json*]
 	Lists the files that are not replicated, with the node and the reason. A file is *pending* if it will be replicated without
@@ -269,10 +202,10 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 	*state*, *node*, *path*, *reason* and *since* (seconds since 1970, or null).
 
 *haven mirror wait* [_PATH_...] [*--timeout* _DURATION_] [*--json*]
-	Waits until all nodes and receivers have on disk everything that was written to the mirror before the call. _PATH_ selects the mirror,
-	but the command always waits for all files of that mirror. The primary first scans the whole directory. The command fails if _DURATION_
-	(default: 5m) expires, if a replica is disconnected for 10 seconds, if the primary changes, or if the primary skips files at or below
-	_PATH_ (see *LIMITS*). It does not wait for the *on-change* command. The JSON members are *node*, *current* and *text*.
+	Waits until all nodes and receivers have on disk everything that was written to the whole mirror before the call. The primary first
+	scans the whole directory. The command fails if _DURATION_ (default: 5m) expires, if a replica is disconnected for 10 seconds, if the
+	primary changes, or if the primary skips files at or below _PATH_ (see *LIMITS*). It does not wait for the *on-change* command. The JSON
+	members are *node*, *current* and *text*.
 
 *haven mirror deleted* [_PATH_...] [*--since* _DURATION_] [*--json*]
 	Lists the deleted files that the nodes keep, with the time of the deletion, the size and the node. *--since* selects the files that were
@@ -284,26 +217,21 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 
 *haven mirror restore* _PATH_... [*--since* _DURATION_] [*--quarantined* [*--force*]] [*--json*]
 	Restores the deleted and quarantined files at and below _PATH_ on the primary, from whichever node keeps them. *--quarantined* leaves
-	out the deleted files. Files get back their owner, mode, modification time and extended attributes. If a path has several versions, the
-	latest is restored. A restored file leaves the quarantine.
+	out the deleted files. Files get back their owner, mode, modification time and extended attributes. Of several versions, the latest is
+	restored.
 
 	An existing file is replaced only with *--force*, and is then quarantined on the primary. An empty file never replaces a file with
 	content. Lock files are restored only if _PATH_ names them: files named _\*.lock_ in a Git directory, and empty files named _\*.lock_ or
 	_\*.lck_.
 
-	The command fails if nothing was restored, if a deleted file was not kept, if a file could not be restored, if an existing file is in
-	the way of a quarantined one, or if a node did not answer. The JSON members are *path*, *node*, *state* (*restored*, *exists*, *skipped*
-	or *failed*) and *reason*.
+	The command fails if nothing was restored, if any file could not be restored or was not kept, or if a node did not answer. The JSON
+	members are *path*, *node*, *state* (*restored*, *exists*, *skipped* or *failed*) and *reason*.
 
-	A missing parent directory is created with the attributes that it had when the file was deleted. If no node has recorded these
-	attributes, the new directory is accessible only to root, and the command reports this.
+	A missing parent directory gets the attributes that it had at the deletion. If no node has recorded them, it is accessible only to root.
 
-	With *owners = name*, haven records the names of a file's users and groups when the file is deleted, and restores the file with the IDs
-	that these names have now. The file is not restored if a recorded name does not exist on the primary, or if an ID that had no name at
-	the deletion has one now. Nor is it restored if two different owners on the primary were mapped to the file's ID on the replica, because
-	haven cannot tell which of them owned the file. In these cases, create the user or group, or copy the file manually from the node that
-	*haven mirror deleted* shows. That node keeps the files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if
-	the directory is a mount point or a subvolume.
+	With *owners = name*, a file gets the present IDs of the names that were recorded at its deletion. It is not restored if such a name is
+	missing on the primary, if an unnamed ID has got a name, or if two owners were mapped to its ID on the replica. Create the user or
+	group, or copy the file manually (see *DELETED FILES*).
 
 *haven mirror discard* _PATH_... [*--json*]
 	Permanently deletes the quarantined files at and below _PATH_ on all nodes. The JSON members are *path*, *node* and *state*
@@ -314,58 +242,62 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 
 # SWITCHOVER
 
-A switchover loses no files. All files are preserved with *haven move*, automatic failback, *haven standby* and *haven stop*, and when you
-stop havend. When the group leaves a node because of a failure, recent changes can be lost, up to the limit in the *loss* setting.
+A planned move loses no files, whether by *haven move*, failback, *haven standby* or stopping havend:
 
-The primary keeps serving until the target node has received all changes that were known when the switchover began. If the target node needs
-longer than the mirror's *start-timeout* setting to catch up, *haven move* reports a failure. Despite the reported failure, the move request
-stays in effect, and the group moves as soon as the target node has caught up. To cancel the pending move, run *haven clear*. A primary that
-is being put in standby or is shutting down does not wait indefinitely for the target node. In these two cases, the primary stops the group
-as soon as the wait for the target node times out, even if the target node has not caught up.
+. The primary serves until the target has all changes that were known at the beginning. After *start-timeout* or one minute, whichever is
+  shorter, *haven move* reports a failure, but the group still moves when the target has caught up, unless you run *haven clear*. In standby
+  or at shutdown, the primary proceeds instead.
+. The primary stops the group, scans the whole directory, and sends the remaining changes, including files that were too busy to read.
+. A replica that has all of these changes starts the group; *loss* does not apply. If there is none, the group starts on the former primary
+  again, or waits for it.
 
-After the target node of a switchover has caught up, the primary stops the group, scans the whole directory, and sends the remaining
-changes. A replica can take over only after it has received these final changes. If no replica receives these final changes, the switchover
-fails, and the group starts again on the node that was the primary. If the former primary is unavailable, the group stays stopped until that
-node returns (see *MANUAL RECOVERY*).
+*haven stop* also sends the last changes, within the limit of *stop-timeout*. The final scan is skipped when the group restarts on the same
+node or stops after a failure. Stopping havend in maintenance mode is not a switchover: when the maintenance ends, a replica takes over only
+within *loss*.
 
-A service in the group might rewrite a file faster than haven can read it. Such a file does not prevent a switchover, because haven sends
-the file after the service has stopped. As long as the service keeps rewriting the file, *haven status* reports that the replica "is not
-ready for a failover". If haven cannot read the file even after the service has stopped, the switchover fails, and the group starts again on
-the same node. The group then stays on that node until a replica has received the file that haven could not read.
+# BUSY FILES
 
-*haven stop* waits for the replicas to receive the primary's last changes. If they have not caught up after a third of the mirror's
-*stop-timeout* setting, the group stops anyway. The primary skips its final scan of the whole directory in two cases: when the group
-restarts on the same node, and when the group stops after a failure. In these cases, the primary sends only the file changes that the kernel
-has reported to haven.
+A change that the primary cannot read counts as lag on all replicas. So does the time since the last scan, after a read error or if kernel
+notifications are unavailable. A new file of 1 MB or more counts only when it is closed, or after ten seconds. A primary sends nothing until
+it has read every file once.
 
-If you stop havend on the primary in maintenance mode, no switchover takes place. If havend is still stopped when maintenance mode ends, a
-replica can take over only if its replication lag is within the *loss* limit. *haven events* reports any changes on the former primary that
-were not replicated.
+A growing file, such as a log, is sent at intervals of ten times its last reading time, and at least one second. If the writer keeps the
+file open for appending, haven usually reads only the new part; otherwise it reads the whole file.
+
+A file that is rewritten in place is sent as it was at one moment. If it changes faster than it can be sent, the primary makes a snapshot.
+On XFS and btrfs, that is a reflink. On ext4, it is a copy, which needs a pause in the writes and free space of up to twice the file's size.
+
+An SQLite database is sent as one file with only committed transactions, without being locked. Its _-wal_, _-shm_ and _-journal_ files are
+recognized by their content and skipped, and are excluded with the database; empty files with such names are skipped too. In WAL mode, the
+copy needs no pause in the writes, but its snapshot stays for as long as the _-wal_ file exists. A transaction over attached databases is
+not atomic.
+
+# TRANSFER
+
+Replication is encrypted with XChaCha20-Poly1305, or with AES-256-GCM for large files on a fast connection if both servers have AES
+instructions. When a file of 1 MiB or more changes, only the differences are sent. Without a *rate*, a replica fetches one new file of
+32 MiB or more while it is still being written, if there is room for twice its size. The file becomes visible when its checksum matches.
+
+A replica writes no content for a rename, a new hard link or a change of attributes. It writes appended data in place (twice, if it exceeds
+1 MiB), unless the file is smaller than 32 KiB or has grown more than fourfold; an append that a power failure interrupts is undone. For
+other changes, it writes the changed blocks on XFS and btrfs, and the whole file on ext4.
 
 # WRITE PROTECTION ON REPLICAS
 
-Only the primary is allowed to write to a mirrored directory. While one node runs the group, the directory is read-only on all other nodes,
-even for root. haven enforces this with a read-only bind mount of the directory onto itself. When havend stops on a replica, the directory
-becomes writable again.
+While a node runs the group, the directory is read-only on all other nodes, even for root, through a bind mount onto itself. When havend
+stops on a replica, the directory becomes writable again.
 
-If a program already had a file open for writing when the directory became read-only, that program can continue to write. *haven status*
-reports the program, and haven moves the files that it changes to a quarantine directory (see *QUARANTINED FILES*).
+A program that already had a file open can continue to write, and *haven status* reports it. The directory also stays writable if it
+contains a mount point or its path is a symbolic link. In these cases, changed files are quarantined.
 
-haven cannot make the directory read-only on a replica if another file system is mounted inside the directory, or if its path is a symbolic
-link. If a program changes files on such a writable replica, haven moves the changed files to a quarantine directory (see *QUARANTINED
-FILES*).
+A program that was started on a replica might still see the read-only mount after a promotion. If it is a systemd service with the directory
+in *ReadWritePaths=* or *BindPaths=*, haven restores its access with *systemctl bind* (systemd 248), unless that would hide another mount or
+override *NoExecPaths=*.
 
-A program that was started while the node was a replica might still see the read-only mount after the node has become the primary. If the
-program is a systemd service that lists the directory, or a path in it, in *ReadWritePaths=* or *BindPaths=*, haven restores the service's
-write access with *systemctl bind* just after the promotion. This requires systemd 248. haven does not restore write access if the mount
-that *systemctl bind* creates would hide another mount or override a *NoExecPaths=* restriction.
-
-haven does not change the bind mounts of containers and other programs, because it cannot tell which of them are meant to be read-only. If a
-program's working directory was in the mirrored directory before the promotion, the program can write afterwards, but its calls to
-_getcwd_(3) fail. On the primary, *haven health* reports each program that has lost its working directory in this way. It also reports each
-program that still sees the directory as read-only, even if the program's mount is meant to be read-only. Restart the program. To avoid the
-problem, make the program a resource of the group. If the program must run on all nodes, list the parent directory in *ReadWritePaths=*, or
-bind-mount the parent directory with the mount propagation _rslave_.
+haven does not change other programs' mounts, which might be meant to be read-only. *haven health* reports each program on the primary that
+still sees the directory as read-only, or whose working directory was in it, so that _getcwd_(3) fails. Restart the program, and preferably
+make it a resource of the group. If it must run on all nodes, list the parent directory in *ReadWritePaths=*, or bind-mount the parent with
+_rslave_.
 
 # EXCLUDED PATHS
 
@@ -384,52 +316,55 @@ exclude = "/var/cache/\*"
 - A leading exclamation mark includes a path that an earlier pattern excluded, unless a directory above the path is excluded. The last
   matching pattern decides.
 
-An excluded directory is not created on the replicas. If an application needs the directory after a failover, exclude only its contents,
-as in the example. Like the rest of the mirrored directory, excluded paths are read-only on the replicas.
+An excluded directory is not created on the replicas, so exclude only the contents of one that an application needs. Excluded paths are
+read-only on the replicas too.
 
 When you add a pattern, each node keeps the matching files that it has. When you remove a pattern, the primary's files are replicated, and
 the replicas quarantine their own files where these differ. A replica cannot take over until it has received the files that are no longer
-excluded. While the patterns of two nodes differ, a replica neither updates nor deletes a path if either its own patterns or the primary's
-patterns exclude the path.
+excluded. While the patterns of two nodes differ, a path that either excludes is left alone.
 
-If a directory is deleted or renamed on the primary, a replica keeps the directory as long as it contains excluded files. The primary might
-later create a file that is not excluded at the path of that directory, or at an excluded path. The replica then quarantines the excluded
-files that are in the way.
-
-Upgrade all nodes and receivers before you add the first pattern. A release without the *exclude* setting treats the excluded files as
-deleted.
+A replica keeps a deleted or renamed directory as long as it contains excluded files, and quarantines them if they get in the way of a
+replicated file.
 
 # INITIAL SYNCHRONIZATION
 
-A newly configured mirror does not start until haven has heard from every node of the group. Each node must first confirm that it has no
-files from an earlier use of this mirror. The files on the node that first becomes the primary are then replicated to the other nodes. When
-haven chooses the first primary, it prefers a node that has files in the directory to a node whose directory is empty. If another node has
-different files at the same paths, those files are quarantined on that node.
+A new mirror starts when every node of the group has reported whether it has files from an earlier use. A node with files is preferred as
+the first primary. Other nodes quarantine their differing files.
+
+# DELETED FILES
+
+Replicas and receivers keep deleted files in _/srv/.haven/www/deleted_ for _/srv/www_, or in _/srv/www/.haven/deleted_ if the directory is a
+mount point or a subvolume. *haven mirror restore* does not reach receivers. Renamed files and overwritten contents are not kept. A file
+above 4 MiB with another hard link is kept only where reflinks are available. Kept files count toward their owner's quota. If a user other
+than root can write to their directory, it is quarantined and no longer used.
+
+At *keep-deleted-size*, haven removes the oldest files of the largest share, which is one user's files in one top-level directory; two
+shares are occasionally counted as one. A file is not kept if it exceeds the limit, or if another share would have to become smaller than
+that file. Kept files are also removed while less than 5% of the file system's space (at most 8 GiB) or inodes is free, and when replication
+needs the space.
+
+A replica reports *mirror-mass-deletion* if the directory shrinks within ten minutes by more than a third (at least 50 files), by 90% (at
+least 10 files), or by 100,000 files. Replication continues. The problem ends when 90% of that number are back, or after an hour or
+*keep-deleted*, whichever is shorter.
 
 # QUARANTINED FILES
 
-haven does not discard file changes that conflict with the primary's files. Instead, haven quarantines the changed files: it moves them to a
-separate directory, where you can inspect them. This applies to:
+haven neither merges nor discards changes that conflict with the primary's files: those that were made on a replica, and those that a former
+primary had not sent. It moves the files into quarantine on the node that has them.
 
-- changes made on a node that was not the primary;
-- changes that a former primary had not yet sent when it failed.
+The quarantine is in the directory _.haven_ next to the mirrored directory, or inside it if that is a mount point or a btrfs subvolume.
+*haven files* lists the files, which are never removed automatically.
 
-Quarantined files are stored in a directory named _.haven_ next to the mirrored directory. If the mirrored directory is a mount point or
-a btrfs subvolume, _.haven_ is inside the mirrored directory instead. *haven files* lists them. They are never removed automatically.
-
-A node with quarantined files has the problem *mirror-files-quarantined*. The problem ends when *haven mirror restore* or *haven mirror
-discard* has removed the last file, or when you delete the files manually. These commands do not reach a receiver. A node that has no space
-to quarantine a file leaves the file in place, and reports the change as failed.
+The problem *mirror-files-quarantined* lasts until the last file is restored, discarded or deleted manually. These commands do not reach a
+receiver. A node that has no space to quarantine a file leaves the file in place, and reports the change as failed.
 
 # VERIFICATION
 
-Every node and receiver records the checksum of each file in its manifest (file index). A background scrub reads all files from the disk,
-compares them with these checksums, and repairs the mismatches. After a restart, the scrub resumes where it stopped. *haven mirror verify*
-runs the same check immediately, but repairs files only with *--repair*. Files that are being written are skipped.
+Every node and receiver records each file's checksum in its manifest. A background scrub, which resumes after a restart, compares the files
+with these checksums and repairs mismatches. Files that are being written are skipped.
 
-*haven mirror verify* checks the nodes one after another at full speed, the primary first. The command does not check servers outside the
-cluster (*receivers*); only their own background scrub verifies their files. The exit status is 0 only if every node was verified, no
-difference remains, and no node skips files at or below _PATH_ (see *LIMITS*).
+*haven mirror verify* runs the same check at full speed on one node after another, but not on receivers, and repairs only with *--repair*.
+The exit status is 0 only if every node was verified, no difference remains, and no node skips files at or below _PATH_ (see *LIMITS*).
 
 With *--json*, each object has the members *node* and *type*. An object of type *file* also has *path*, *state*,
 *reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*, *compared*
@@ -444,62 +379,49 @@ its content is not replicated. A mismatch has one of these states:
 	backup. To accept the content as it is, copy the file on the primary and rename the copy to the original name.
 
 *unrecorded*
-	The checksums of btrfs prove that the file is intact, so the manifest is wrong. Earlier releases could confuse two files in different
-	subvolumes, and then replicated the content of the wrong one. If the primary has a file in this state, it replicates the file again. If
-	a replica has a file in this state, that node was the primary earlier and probably has the correct version. The scrub therefore does not
-	replace the file. To keep that version, copy it to the primary. To keep the primary's version, run *haven mirror verify --repair*.
+	The checksums of btrfs prove that the file is intact, so the manifest is wrong (see _upgrading.md_). A primary replicates the file
+	again. A replica probably has the correct version from its time as the primary, so the scrub leaves it. Copy that version to the
+	primary, or replace it with *haven mirror verify --repair*.
 
 *ambiguous*
-	The file is either damaged or was written without a new timestamp. haven cannot distinguish the two causes if a process has the file
-	open for writing. Nor can it do so on btrfs without data checksums, on ext4 with 128-byte inodes, or on file systems other than ext4,
-	XFS and btrfs. A replica is repaired from the primary. On the primary, you must decide: *touch* the file to replicate its content, or
-	overwrite it with the copy from a replica.
+	The file is either damaged or was written without a new timestamp. haven cannot tell which while the file is open for writing, on btrfs
+	without data checksums, on ext4 with 128-byte inodes, or on other file systems than ext4, XFS and btrfs. A replica is repaired from the
+	primary. On the primary, you must decide: *touch* the file to replicate its content, or overwrite it with the copy from a replica.
 
-When a file's permissions, owner or name change, the primary reads the file again, and might find that the content no longer matches the
-recorded checksum. On Linux 5.17 and later, the primary can tell from kernel notifications that no program wrote to the file, and therefore
-recognizes changed content as damage. If the primary cannot rule out a write, it replicates the changed content. Because that content might
-be damaged, the replicas keep their previous versions in quarantine if the permissions or the owner changed together with the content. If a
-program writes to or touches a file whose damage has not been found yet, haven cannot tell the damage from the change, and replicates both.
+btrfs with data checksums never replicates damage. Elsewhere, a write or *touch* replicates damage that has not been found yet. If only a
+file's name, mode or owner changes, haven recognizes and repairs the damage on Linux 5.17 and later. If it cannot rule out a write, it
+replicates the content; after a change of mode or owner, the replicas then quarantine their versions.
 
-If a program changes a file that is known to be damaged, the new content is replicated, and the replicas quarantine their versions. The
-replicas also quarantine their versions if a damaged file is deleted, or if the existing content of a large log changes although programs
-only append to the log. After each of these events, haven scans the whole directory, and replication waits until that scan has finished.
+They also do so if a file that is known to be damaged is changed or deleted, or if the existing part of an open log of 1 MiB or more
+changes, which is checked every five minutes. Replication then waits for a full scan.
 
-If a program changes a file on the primary or opens it for writing just as haven repairs the file, haven undoes the repair. In rare cases, a
-program writes to the version of the file that haven is replacing at that moment. That version is quarantined, so the newly written data is
-in the quarantine directory and not in the mirrored directory.
+A repair is undone if a program opens the file for writing at that moment. In rare cases, the program's write ends up in the quarantined
+version.
 
-A damaged manifest (file index) is rebuilt from the files, without a failover and without copying the files again. After the primary has
-rebuilt its manifest, each replica quarantines those of its files that differ from the primary's files. Files that were found damaged remain
-marked as damaged.
+A damaged manifest is rebuilt from the files, without a failover or a new copy. After the primary has done so, the replicas quarantine their
+differing files. Files that were found damaged remain marked as damaged.
 
 # MANUAL RECOVERY
 
 ## Unmounted or replaced disk
 
-haven marks each mirrored directory with an extended attribute, and does not replicate a directory that lacks this mark. If the disk that
-holds the directory is not mounted, the empty mount point lacks the extended attribute. haven therefore does not conclude that all files
-were deleted, and the other nodes keep their files. If you have replaced the disk, run *haven files --force* _DIRECTORY_ to copy the files
-from the primary again.
+haven marks each mirrored directory with an extended attribute, and does not replicate a directory without it, such as an empty mount point.
+If you have replaced the disk, run *haven files --force* _DIRECTORY_ to copy the files from the primary again.
 
 ## Deployments with rsync or tar
 
-*rsync -X* and *tar --xattrs* can remove or overwrite the extended attribute that marks the mirrored directory. While havend runs, haven
-restores the attribute at once. If the attribute was removed while havend was stopped, haven restores it provided that the directory has the
-same file system, inode and creation time. If _.haven_ is inside the mirrored directory, *rsync --delete* removes it. haven creates _.haven_
-again, but the quarantined and deleted files that it contained are lost. To prevent this, run rsync with *--exclude=/.haven*.
+*rsync -X* and *tar --xattrs* can remove the mark. haven restores it at once, or at its next start if the directory's file system, inode and
+creation time are unchanged. If _.haven_ is inside the directory, run *rsync --delete* with *--exclude=/.haven*, or the quarantined and
+deleted files are lost.
 
 ## Replacing the whole directory
 
-You can replace all files at once, for example to deploy a new version of a web site. To do so, rename another directory to the path of the
-mirrored directory. This works only if the mirrored directory is not a mount point. Create the new directory by copying the mirrored
-directory with *cp -a*. *cp -a* preserves the extended attribute by which haven recognizes a mirrored directory. Files that are not in the
-new directory are deleted on the other nodes.
+Unless the mirrored directory is a mount point, you can rename another directory to its path. Create that directory with *cp -a*, which
+preserves the mark. Files that are not in the new directory are deleted on the other nodes.
 
 ## Permanent loss of the newest files
 
-If the node with the newest files will not return, run *haven files --accept-loss* _DIRECTORY_ on another node. The group then starts with
-the files of the node on which you ran the command.
+If the node with the newest files will not return, run *haven files --accept-loss* _DIRECTORY_ on the node whose files the group should use.
 
 ## Starting after all nodes were down
 
@@ -508,12 +430,9 @@ former primary therefore waits for *start-wait*. A former replica waits for the 
 
 If no online node has the newest files of all mirrors of the group, the nodes first fetch the missing files from each other.
 
-A power failure can destroy files that the primary had not yet synced to disk, even though a replica has them. After a reboot, the node that
-was last the primary therefore verifies that its most recent changes are on its disk. If files are missing or incomplete, that node does not
-start the group until the other nodes are online. The node with the newest files on disk then becomes the primary. If any other node has
-changes that the new primary lacks, those changes are quarantined on the node that has them. If the former primary starts while the other
-nodes are still down, it might not notice that the power failure destroyed some files. This risk applies to files that were written in the
-last second before the power failure.
+A power failure can destroy unsynced files on the primary that a replica has. After a reboot, the former primary therefore verifies its most
+recent changes. If some are missing, it waits for the other nodes, and the node with the newest files on disk becomes the primary; the
+others quarantine what it lacks. A former primary that starts alone might not notice the loss of files from the last second.
 
 ## Diverged files
 
@@ -522,9 +441,7 @@ present primary has not changed any file since, the group moves to the returning
 between them pauses, and *haven health* reports *mirror-diverged*.
 
 Run *haven files --accept-loss* _DIRECTORY_ on the node whose files you want to keep. The group continues there, and the other node
-quarantines its changes. *haven files --force* _DIRECTORY_ on the node that does not replicate gives up that node's changes in the same way.
-
-If either node runs a release without this comparison, the group does not move by itself. The problem's remedy names the commands.
+quarantines its changes. *haven files --force* _DIRECTORY_ on the node that does not replicate gives up that node's changes.
 
 ## Failed file system
 
@@ -533,70 +450,41 @@ Replication resumes when you have repaired and mounted the file system.
 
 # VIRTUAL MACHINES
 
-The disk image of a running virtual machine keeps changing while it is read, so haven does not replicate it until the virtual machine has
-stopped. *haven status* and *haven check* report such images. While the virtual machine runs, the replicas keep the image as it was when the
-virtual machine last stopped. After a failover, the new primary has only that older image.
+The disk image of a running QEMU machine is not replicated until the machine stops, so a failover finds the image of its last stop. *haven
+status* and *haven check* report such images. With other hypervisors, haven replicates the image whenever it manages to read all of it, and
+no replica is up to date until then.
 
-A virtual machine that must fail over needs its disk on shared storage (*haven-filesystem*(5)) or on a disk that DRBD replicates (*drbd*
-in *haven-databases*(5)).
-
-haven can tell that a disk image belongs to a running virtual machine only if QEMU runs the machine, directly or through software such as
-libvirt. haven recognizes a QEMU disk image that is in use regardless of the image's format. With other hypervisors, haven does not wait for
-the virtual machine to stop, and replicates the image whenever it manages to read the whole file. Until haven has managed to read the whole
-disk image, no replica counts as up to date, and *haven status* shows the name of the image.
+A virtual machine that must fail over needs shared storage (*haven-filesystem*(5)) or DRBD (*haven-databases*(5)).
 
 # LIMITS
 
-haven does not replicate the data directories of PostgreSQL and MariaDB, or file systems that are mounted inside the mirrored directory. It
-also skips device files, sockets, FIFOs, and the entries _.haven_ and _lost+found_ in the directory. All of these are left unchanged on each
-node.
+haven skips the following, and *haven mirror list* shows each skipped path:
 
-A skipped mount point, database directory, overlong path or disk image raises the problem *mirror-path-skipped* until the path is excluded.
-Except for an overlong path, it also makes *haven mirror wait* and *haven mirror verify* fail. A single mounted file counts as a mount
-point. While the primary has such a mount point, a switchover is postponed, because its files would be left behind. A failover is
-still possible.
+- Mounted file systems and files. While the primary has one, a switchover is postponed, but a failover is possible.
+- The data directories of PostgreSQL (with _PG_VERSION_, _base_ and _global_) and MariaDB (with _ibdata1_ and _mysql_). A database that
+  haven manages must be outside the mirror.
+- Paths of more than 4095 bytes below the mirrored directory.
+- Device files, sockets, FIFOs, _.haven_ and _lost+found_.
 
-If the primary replicates a path at which a replica has a mount point, a database directory or a special file, the replica is incomplete. It
-cannot take over until that entry is removed or the path is excluded.
+The first three, and a skipped disk image, raise *mirror-path-skipped* until the path is excluded. Except for an overlong path, they also
+make *haven mirror wait* and *haven mirror verify* fail. A replica that has a mount point, a database directory or a special file at a
+replicated path cannot take over.
 
-A database that haven manages (*haven-databases*(5)) must be outside
-the mirrored directory, because that directory is read-only on the replicas.
+A file that is truncated and rewritten can be replicated while it is incomplete. To replace a file atomically, write a new file and rename
+it.
 
-A directory counts as a PostgreSQL data directory if it contains the file _PG_VERSION_ and the directories _base_ and _global_. It counts as
-a MariaDB data directory if it contains the file _ibdata1_ and the directory _mysql_. Paths of more than 4095 bytes, counted from the
-mirrored directory, are skipped too. There is no other limit on the depth of directories. *haven mirror list* shows each skipped path.
-
-If a program truncates a file and then rewrites it, haven might replicate the file while it is incomplete. To replace a file
-atomically, write a new file and rename it.
+At most 64 extended attributes and ACLs of a file are replicated, with 32 KiB in all, and none if their names exceed 8 KiB. This is not
+reported.
 
 File flags (*chattr*(1)) are not replicated. If the immutable or append-only flag keeps a replica from applying a change, haven removes the
 flag on that replica and logs a warning.
 
 Hard links between symbolic links are replicated as separate symbolic links.
 
-btrfs subvolumes inside the directory are replicated as ordinary directories, and the project IDs used for quotas are not replicated.
-Subvolumes and project IDs that exist on a replica are kept. Updating a file in such a subvolume or project is slower, and briefly uses a
-temporary name that begins with _.haven-_.
-
-An SQLite database is replicated as one file that contains only committed transactions, without its _-wal_, _-shm_ and _-journal_ files.
-Files that have these suffixes but do not belong to an SQLite database are replicated unless they are empty. A transaction over several
-attached databases is not replicated atomically. To send a database or another file that changes continuously, the primary makes a temporary
-snapshot. On a file system without reflinks, such as ext4, the snapshot needs free space of up to twice the file's size. If a file changes
-too often for a consistent snapshot, the replication lag grows (see the *loss* setting), and *haven health* reports the file.
+btrfs subvolumes are replicated as ordinary directories, and quota project IDs are not replicated. A replica keeps its own. Updating a file
+in such a subvolume or project is slower, and briefly uses a temporary name that begins with _.haven-_.
 
 # EXAMPLES
-
-The following mirror accepts a lag of 30 seconds at failover, sends at most 2 MB per second to each server, and also replicates to a server
-outside the cluster:
-
-```
-group web {
-	nodes = {alpha, beta}
-	mirror /srv/www { loss = 30s  rate = 2M  receivers = {web3} }
-	service nginx { }
-	address 10.0.0.111/24 { }
-}
-```
 
 A GlusterFS volume that three nodes mount at _/srv/pictures_:
 
