@@ -18,10 +18,8 @@ network partition causes split brain.
 
 ## arbiter majority
 
-Prevents split brain in a cluster of four or more nodes without a tiebreaker. Groups run only while more than half of the nodes can
-communicate, as in a cluster with an odd number of nodes. If exactly half of the nodes fail, or the network splits the cluster into equal
-halves, the groups stop on all nodes. A four-node cluster therefore tolerates the failure of one node; with *arbiter witness*, it would
-tolerate the failure of two nodes. *arbiter majority* has no settings.
+Prevents split brain in a cluster with an even number of four or more nodes, by running groups only while more than half of the nodes can
+communicate. Four nodes therefore tolerate one failure; with *arbiter witness*, they would tolerate two. There are no settings.
 
 ## arbiter ping
 
@@ -29,7 +27,7 @@ A weak arbiter. If a partition splits the cluster into equal halves, each half t
 
 *target* = _LIST_
 	Addresses that answer ping while the network is healthy, such as the router's. Node addresses and virtual IPs are not allowed. At most 8
-	addresses. Required. Every node pings each target every 20 seconds. If a target does not answer, *haven health* reports a problem.
+	addresses. Required.
 
 ## arbiter disk
 
@@ -46,10 +44,9 @@ _haven-disk_, reads the disk once per heartbeat interval, so a slow disk blocks 
 	device, you can give a file on a file system that all nodes mount and that supports direct I/O. Required.
 
 *dead* = _TIME_
-	How long the disk's vote stays reserved for the leader. With a longer reservation, the leader keeps the vote through a longer disk
-	outage, such as a path switch. However, if the leader fails while it is using the vote, the next leader must wait until the reservation
-	has expired. The value must be at least the cluster's failure timeout. 0s means 5s or that timeout, whichever is longer. This setting
-	cannot be changed while the cluster runs. Range: 0s to 1h. Default: 0s.
+	How long the disk's vote stays reserved for the leader. A longer time bridges a longer disk outage, such as a path switch, but delays
+	the next leader if this one fails while it uses the vote. The value must be at least the cluster's failure timeout. 0s means 5s or that
+	timeout, whichever is longer. This setting cannot be changed while the cluster runs. Range: 0s to 1h. Default: 0s.
 
 *link* = yes|no
 	Whether the disk also serves as a heartbeat link. With *yes*, the nodes stay in contact through the disk even when all networks between

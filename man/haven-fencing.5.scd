@@ -14,26 +14,23 @@ this page belong at the top level of *haven.conf*(5).
 ## watchdog
 
 With a *watchdog* { } section, every node uses a watchdog device. The kernel's *softdog* works, but a hardware watchdog such as iTCO_wdt is
-better. haven sends keepalives unless the node's lease has expired while an exclusive resource is still running. A node that hangs sends
-none, and is therefore reset.
+better. The node is reset if it hangs, or if its lease has expired while an exclusive resource is still running.
 
 If the watchdog of an unresponsive node was armed, the other nodes take over its groups with *exclusive = data* after twice *timeout*, plus
 *reset*, plus a margin for clock drift. The timeout counts twice because Linux sends one last keepalive when the process that has the device
 open is killed. With *arbiter ping* or *arbiter none*, the watchdog proves nothing, because the node might keep sending keepalives on the
 other side of a partition.
 
-Some drivers disarm the watchdog when that process is killed. haven then reports the problem *watchdog-unreliable*, and does not rely on the
-watchdog; load the driver with *nowayout=1*. If havend cannot arm the watchdog, it reports *watchdog-not-armed* and tries again every 10 s.
-Only a clean shutdown of havend or *haven detach* disarms the watchdog. Its settings cannot be changed while havend runs.
+Some drivers disarm the watchdog when that process is killed. haven then reports *watchdog-unreliable*; load the driver with *nowayout=1*. A
+failure to arm the watchdog is reported and retried every 10 s. Only a clean shutdown of havend or *haven detach* disarms the watchdog. Its
+settings cannot be changed while havend runs.
 
 *device* = _PATH_
-	The watchdog device. Other programs must not have the device open. In particular, make sure that systemd does not use it: see
-	RuntimeWatchdogSec in *systemd-system.conf*(5). Default: /dev/watchdog.
+	The watchdog device, which no other program may use; see RuntimeWatchdogSec in *systemd-system.conf*(5). Default: /dev/watchdog.
 
 *timeout* = _TIME_
 	Time without a keepalive after which the machine is reset, in whole seconds. The device may support only certain values. A node whose
-	lease has expired is reset unless it stops its groups with *exclusive = data* within this time. A shorter timeout gives a faster
-	failover of those groups. Range: 1s to 1h. Default: 10s.
+	lease has expired has this long to stop its groups with *exclusive = data*. Range: 1s to 1h. Default: 10s.
 
 *reset* = _TIME_
 	Maximum time from the moment the watchdog fires until the machine has stopped all disk and network I/O. Range: 0s to 1h. Default: 5s.
@@ -49,40 +46,30 @@ has succeeded and a *status* query reports that the power is off.
 A newly started havend fences a node that it has never heard from only after *start-wait*, and never with *arbiter ping* or *arbiter none*.
 With *arbiter fence*, it never obtains a quorum by powering off such a node.
 
-A node is powered off automatically at most three times in ten minutes, and after that only by *haven fence*. *haven health* then lists the
-problem *fence-limit-reached*.
+A node is powered off automatically at most three times in ten minutes, and after that only by *haven fence*.
 
 *agent* = _PROGRAM_
-	The fence agent: the name of a program in /usr/sbin, an absolute path, *stonith:*_PLUGIN_ (see *STONITH PLUGINS*), or the keyword *disk*
-	for fencing through a shared disk (the poison pill, described below). Required.
+	The name of a program in /usr/sbin, an absolute path, *stonith:*_PLUGIN_ (see *STONITH PLUGINS*), or *disk* for the poison pill.
+	Required.
 
 *node* = _LIST_
 	Nodes whose power the device controls. Required.
 
 *list-nodes* = *yes*|*no*
-	With *yes*, haven runs the agent's *list* action before it uses the device. The device controls a node if a line of the output begins
-	with the node's *plug*. A node without a plug is identified by its name, which haven also passes as the plug. Default: no.
-
-	If a device does not list the node that is to be fenced, haven uses none of the devices at that *level*, and tries the next level. Give
-	alternative devices different levels, for example two hypervisors between which the nodes can migrate. *haven health* reports a problem
-	if a node cannot be fenced at any level.
+	With *yes*, haven first runs the agent's *list* action, and skips the whole *level* unless a line begins with the node's *plug*, or else
+	its name. Give alternative devices different levels, such as two hypervisors between which a node can migrate. Default: no.
 
 *level* = _NUMBER_
-	Order in which haven tries the devices of a node, starting with level 1. All devices of one level are used together, as a node with two
-	power supplies requires. If any of them fails, haven tries the next level. If that level succeeds, haven switches the devices of the
-	failed level on again, provided that their agents support it and the successful devices do not have *action* = off. Range: 1 to 9.
-	Default: 1.
+	Order in which haven tries the devices of a node. All devices of one level are used together, as a node with two power supplies
+	requires. If any of them fails, haven tries the next level. If that succeeds, the devices of the failed level are switched on again,
+	where possible, unless *action* is off. Range: 1 to 9. Default: 1.
 
 *option* = _LIST_
-	Quoted *KEY=VALUE* parameters for the agent, such as *"ip=192.168.7.21"* or *"lanplus=1"*. See the manual page of the fence agent for
-	its parameters. Default: none.
+	Quoted *KEY=VALUE* parameters for the agent, such as *"ip=192.168.7.21"* or *"lanplus=1"*. Default: none.
 
 *plug* = _LIST_
-	Entries of the form *NODE=PLUG*, which map each node to its plug, port or virtual machine on the device. A device that has only one plug
-	needs no entry. Default: none.
-
-	*haven check* refuses a file in which two nodes have the same plug of one device, or the same BMC (management controller), because
-	fencing one node would power off the other. havend still starts with such a file, and reports the problem *fence-config-unsafe*.
+	*NODE=PLUG* entries with each node's plug, port or virtual machine, if the device has several. *haven check* refuses two nodes with the
+	same plug or BMC; havend starts, and reports *fence-config-unsafe*. Default: none.
 
 *password-file* = _PATH_
 	File whose first line is passed to the agent as *password*. The file must be owned by root and must not be readable by other users.
@@ -92,29 +79,23 @@ problem *fence-limit-reached*.
 	Runs the agent as this user, without privileges. The user *nobody* is sufficient for agents that only use the network. Default: root.
 
 *timeout* = _TIME_
-	Timeout for one call of the agent. A call that takes longer is treated as a failure of the device. Range: 1s to 1h. Default: 60s.
+	Timeout for one call of the agent. Range: 1s to 1h. Default: 60s.
 
 *delay* = _TIME_
-	Keeps two nodes that have lost contact from powering each other off at the same time. The delay applies only with *arbiter ping*,
-	*arbiter none* and *arbiter fence* (see that section); otherwise only one side of a partition can fence.
-
-	With a weak arbiter and two nodes, the node whose name sorts second waits for *delay*. The other node fences immediately if it runs a
-	group with *exclusive = data*, and otherwise after twice *delay*. With more nodes, each waits for a different multiple of *delay*: first
-	those that run such a group, then the others, each in alphabetical order. Range: 0s to 1h. Default: 5s.
+	Keeps two nodes from powering each other off at once, with *arbiter ping*, *none* or *fence*. With a weak arbiter and two nodes, the
+	node whose name sorts second waits for *delay*. The other node fences immediately if it runs a group with *exclusive = data*, and
+	otherwise after twice *delay*. With more nodes, each waits for a different multiple of *delay*: first those that run such a group, then
+	the others, each in alphabetical order. Range: 0s to 1h. Default: 5s.
 
 *action* = *reboot*|*off*
-	With *reboot*, the node is powered on again once it is confirmed to be off. With *off*, the node stays powered off. Default: reboot.
+	With *reboot*, the node is powered on again once it is confirmed to be off, if the agent's metadata lists *reboot* and *on* and does not
+	require unfencing. With *off*, the node stays powered off. Default: reboot.
 
-	haven powers a node on only if the agent's metadata lists the actions *reboot* and *on*, and does not require unfencing. *haven events*
-	on the leader shows what each device has done.
-
-	A storage or fabric agent, such as fence_scsi, fence_mpath, fence_brocade or fence_ifmib, only disconnects the node, and the fencing
-	node never reconnects it. Reboot the node before you reconnect it. Such an agent does not protect replicated data. With *arbiter fence*,
-	no *level* may consist only of such agents.
+	A storage or fabric agent, such as fence_scsi or fence_brocade, only disconnects the node. Reboot the node before you reconnect it. With
+	*arbiter fence*, no *level* may consist only of such agents.
 
 *unfence* = *yes*|*no*
-	With *yes*, each node runs the agent's *on* action for itself when havend starts, to obtain access to the storage (unfencing). Use this
-	setting for storage and fabric agents; see *STORAGE FENCING*. Default: no.
+	With *yes*, each node runs the agent's *on* action for itself when havend starts; see *STORAGE FENCING*. Default: no.
 
 *confirm* = *yes*|*no*
 	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
@@ -142,10 +123,9 @@ node that starts while the other is unreachable runs no groups until that node a
 
 # STORAGE FENCING
 
-A storage agent revokes a node's access to the shared disks instead of cutting its power. fence_scsi and fence_mpath do this with SCSI-3
-persistent reservations: a disk accepts writes only from nodes that have registered a key, and fencing removes the key. Registering the key
-is called unfencing, and is enabled by *unfence* = yes. The storage must support the SCSI operation PREEMPT AND ABORT, so test the
-setup with *haven fence*.
+A storage agent revokes a node's access to the shared disks instead of cutting its power. fence_scsi and fence_mpath remove the node's key
+from a SCSI-3 persistent reservation. Registering the key is called unfencing. The storage must support PREEMPT AND ABORT, so test it with
+*haven fence*.
 
 ```
 fence san {
@@ -162,10 +142,9 @@ fence san {
 	a node without access to the storage fences no other node.
 
 *Disks*
-	The option *devices* must list every shared disk, separated by commas. Other data is not protected, so a replicated database or DRBD
-	device also requires a fence device that cuts the power, with the same *level*. A node can fence others only if it has access to the
-	disks itself, so list all nodes in *node*. Do not combine storage fencing with *guard* = reservation (see *haven-filesystem*(5)): a disk
-	cannot use both. *guard* = reservation needs no fence agent, and is the simpler choice if the disk holds only *filesystem* resources.
+	The option *devices* must list every shared disk, separated by commas. A replicated database or DRBD also requires a device of the same
+	*level* that cuts the power. List all nodes in *node*, because a node needs access to the disks to fence others. A disk cannot also use
+	*guard* = reservation (*haven-filesystem*(5)), which is simpler if it holds only *filesystem* resources.
 
 *Keys*
 	For fence_scsi, haven derives each node's reservation key from the names of the cluster and the node. To choose the keys, write *plug* =
@@ -174,29 +153,22 @@ fence san {
 	option *key* instead.
 
 *Unfencing*
-	A node unfences itself once after havend has started. The node first stops any groups with *exclusive = data* that an earlier run of
-	havend has left running, and stays fenced if it cannot stop them. The node also postpones the unfencing while it has no quorum, and
-	while a node with a different configuration runs such a group. Groups with *exclusive = data* start on the node only after the
-	unfencing, and only if they are still assigned to the node then. The first unfencing reserves the disks, so before you enable *unfence*,
-	stop any use of the disks that haven does not manage.
+	A node unfences itself once after havend has started, and starts groups with *exclusive = data* only afterwards. It first stops any such
+	group that an earlier havend has left running. It waits while it has no quorum, and while a node with another configuration runs such a
+	group. The first unfencing reserves the disks, so stop any other use of them before.
 
-	If the unfencing fails, haven assigns the node's groups with *exclusive = data* to other nodes, reports the problem *unfence-failed*,
-	and tries again every 5 s. If the fence device has a password and has failed three times, haven tries only every 15 minutes. The groups
-	are also assigned to other nodes if the unfencing takes over 15 s.
+	If the unfencing fails or takes over 15 s, the groups go to other nodes. A failure is reported and retried every 5 s, or every 15
+	minutes after three failures of a device with a password.
 
 *Proof of fencing*
-	fence_scsi and fence_mpath report that a node has been fenced whenever its key is not registered. However, a disk that has no
-	reservation accepts writes even from a node without a key. haven therefore also verifies that every disk is reserved, with *sg_persist*
-	or *mpathpersist*, and treats the fencing as failed if a disk is not reserved. The periodic check of the fence devices (see
-	*READINESS CHECKS*) also verifies that the disks are reserved. Add the option *aptpl=1* for fence_scsi if the storage must keep its
-	reservations through a power failure.
+	A disk without a reservation accepts writes from a node without a key. haven therefore verifies with *sg_persist* or *mpathpersist* that
+	every disk is reserved, both after fencing and in the readiness check. Add the option *aptpl=1* for fence_scsi if the storage must keep
+	its reservations through a power failure.
 
 *After fencing*
-	A fenced node keeps running, but it stays fenced until it is rebooted, or until havend is stopped and started on it. Each node checks
-	its own access to the disks every 20 s, and before it receives a group in a switchover. A node without access declines the switchover,
-	and reports the problem *storage-access-revoked*. Groups without *exclusive = data* are not affected. When a fenced node is reachable
-	again, the leader logs the event *fenced-node-alive*. If a group fails to stop on a node that is still reachable, the group does not
-	start on another node, even after storage fencing has cut the first node off from the disks.
+	A fenced node keeps running, but stays fenced until havend is stopped and started on it. Each node checks its access every 20 s and
+	before a switchover, and reports *storage-access-revoked*. Groups without *exclusive = data* are not affected. Storage fencing does not
+	release a group that has failed to stop on a reachable node.
 
 *Changes*
 	*haven reload* refuses to enable *unfence*, or to change the agent, disks or keys of a *fence* section with *unfence* = yes, while a
@@ -221,16 +193,14 @@ fence ipmi-beta {
 The settings of the *fence* section apply with these differences:
 
 - The plugin gets the entries of *option* as environment variables. It gets the password of *password-file* as both *passwd* and *password*.
-- The plugin's host list must contain the node, or the name that *plug* assigns to the node. Case is ignored. haven checks the list before
-  every use, because many plugins power off or reset the machine that they control, regardless of which node the request names. With
-  *list-nodes* = yes, a node that is missing from the list is not reported as a problem as long as a device at another *level* lists the
-  node.
+- The plugin's host list must contain the node or its *plug*, in any case. haven checks this before every use, because many plugins ignore
+  the name in the request. With *list-nodes* = yes, it is enough that another *level* lists the node.
 - *action* = reboot uses the plugin's *reset* operation, and *action* = off uses *off*. The node counts as fenced when that operation has
   succeeded.
 - *confirm* only determines whether the readiness check tests the device (*stonith -S*).
 
 The plugins *null*, *ssh* and *external/ssh* can report that a node has been fenced although it is still running, so use them only in tests.
-With these plugins, *haven health* lists the problem *fence-test-plugin*, and *haven check* refuses *arbiter fence*.
+They raise *fence-test-plugin*, and are refused with *arbiter fence*.
 
 # READINESS CHECKS
 
@@ -239,27 +209,29 @@ fails twice within a few seconds, or takes 12 s or more to fail.
 
 *Action*
 	The query is the action *status*, with the settings of real fencing and the environment variable *HAVEN_READINESS_CHECK=1*. A device
-	with *confirm* = no is never queried, because its agent might switch the power off whatever the action is. haven checks only that
-	agent's program, user and password file, and *haven status* shows the device as "not verified". For a STONITH plugin or with
-	*list-nodes* = yes, each check begins with the action *list*, even with *confirm* = no.
+	with *confirm* = no is not queried, because its agent might switch the power off whatever the action is; only its program, user and
+	password file are checked. For a STONITH plugin or with *list-nodes* = yes, each check begins with the action *list*, even with
+	*confirm* = no.
 
 *Rate*
-	Every 22 s, a node sends a fence device one query about each node that the device controls, one query at a time. In larger clusters the
-	interval is longer, so that a device receives at most one query in 4 s on average from all nodes together. After a status query has
-	failed, the node queries that fence device every 30 s, or at the normal query interval if that is longer.
+	A node asks a device about each of its nodes every 22 s, one query at a time, or less often so that a device gets at most one query in
+	4 s from all nodes. After a failure, the interval is at least 30 s.
 
 *Refused logins*
-	Many devices lock an account after several refused logins. If three consecutive queries of a password-protected fence device fail, the
-	node therefore slows down to one query every 15 minutes. Timeouts and network errors do not count as such failures. A change of the
-	password file causes a new query within 20 s, and *haven reload* causes one at once.
+	Because many devices lock an account, three consecutive failures of a device with a password slow the queries to one in 15 minutes.
+	Timeouts and network errors do not count. A change of the password file causes a new query within 20 s, and *haven reload* causes one at
+	once.
 
 *Fencing has priority*
-	When haven starts to fence a node, it kills any status queries of the readiness check that are still running. No queries start during
-	fencing, or in the first 30 s after a node has gone offline.
+	Fencing kills any running queries. No queries start during fencing, or in the first 30 s after a node has gone offline.
 
 *Poison pill*
 	With *agent* = disk, the check reads a block of the local node and writes it back. It also verifies that haven-pill on the other node
 	writes its heartbeat to the disk, and that the watchdog there is armed and would fire within the *timeout* of the *fence* section.
+
+*Severity*
+	A faulty device is listed under the node that cannot be fenced. It is only a warning if all devices of another *level* work, except that
+	*fence-outlet-off* always means lost redundancy.
 
 # EXAMPLES
 
