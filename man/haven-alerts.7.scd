@@ -7,7 +7,6 @@ haven-alerts - host monitoring and alert notifications in haven
 # DESCRIPTION
 
 In *haven.conf*(5), a *watch* section defines hosts and services to monitor, and an *alert* section defines where notifications are sent.
-This page describes how a failure becomes a notification, and then lists the settings of both sections.
 
 # SERVICE STATES
 
@@ -17,43 +16,35 @@ it has been checked. While a check has no result and none is down, the service k
 When another node takes over the checks of a *watch*, a service that was down stays down, with its original failure time. The other services
 are unknown until their checks succeed.
 
-A service also changes from *up* to *unknown* if a check cannot be run *fall* times in a row, for example because its plugin returns UNKNOWN
-or is missing. haven sends a notification, because a failure would now go unnoticed.
+A service becomes *unknown* again if a check cannot be run *fall* times in a row, for example because its plugin is missing. That causes a
+notification.
 
 # WHEN NOTIFICATIONS ARE SENT
 
 An alert sends one *down* notification for the failure of a watched service, as soon as all of these conditions hold:
 
-- The alert's delays have passed (see the *after* and *unacknowledged* settings).
-- The current time is within the reporting hours (the *period* setting) of both the service and the alert.
-- No dependency of the service (see the *depends* setting) is failing.
-- Alerts for the service are not suppressed by *haven silence* or *haven disable*, and nobody has acknowledged the failure.
-- The service is not flapping, that is, changing state repeatedly (see the *flapping* setting).
+- The alert's *after* and *unacknowledged* delays have passed.
+- The time is within the *period* of both the service and the alert.
+- Nothing that the service *depends* on is failing.
+- The failure is not silenced, disabled or acknowledged.
+- The service is not *flapping*.
 
-A service can fail before the check of its dependency does, and recovers later than the dependency. haven therefore delays the notification
-until the slowest check of any dependency could have failed. After a dependency has recovered, haven gives the service's checks time to
-succeed. If another node takes over the monitoring, the delay starts again.
+A notification also waits until the slowest check of any dependency could have failed, and after a dependency's recovery until the service's
+checks could have succeeded. If another node takes over the monitoring, the delay starts again.
 
-After a *down* notification, the alert can send these follow-up notifications:
-
-- *failing*, as a reminder at the interval given by the *every* setting, until the failure is acknowledged.
-- *acknowledged*, when an operator acknowledges the failure.
-- *up*, when the service recovers, provided that this alert reported the failure and that the alert's *on* setting includes *up*. The *up*
-  notification is sent even outside the reporting hours, and even while a dependency is failing. Silencing, disabling or acknowledging the
-  service does not suppress it either.
+While the failure is not acknowledged, *failing* follows at the interval *every*. An acknowledgment causes *acknowledged*. The recovery
+causes *up* if this alert has reported the failure, regardless of the conditions above.
 
 An *unknown* notification is subject to the same conditions as *down*. *up* or *down* follows when the service can be checked again.
 
-These conditions apply only to watched services. Events of the cluster's own nodes and groups (*down*, *up*, *moved*, *split*, *blocked*,
-*fenced* and *quorum*) are reported at once. An escalation alert, that is, one with *unacknowledged*, reports neither those events nor
-problems.
+Events of the cluster's own nodes and groups are reported at once, without these conditions. An alert with *unacknowledged* reports neither
+those events nor problems.
 
 # PROBLEMS
 
 An alert with *on = {problem, resolved}* reports when a problem appears in *haven health* and when it disappears. No other notification type
-reports the faults that readiness checks find, such as a wrong password for a fence device. The other types are independent of the list of
-problems: they also report completed actions and short outages, and an alert with both *problem* and *down* can report one failure twice.
-*period*, *after* and *every* do not apply to problems.
+reports the faults that readiness checks find, such as a wrong password for a fence device. The other types are independent of that list, so
+an alert with both *problem* and *down* can report one failure twice. *period*, *after* and *every* do not apply to problems.
 
 The cluster sends one *problem* notification when the problem is confirmed, and another if it becomes more severe. A restart of havend or a
 change of leader does not repeat it. The text begins with the code and the severity, and ends with the remedy if it fits in 255 bytes. The
@@ -65,15 +56,11 @@ offline or its readiness checks have no result. Acknowledging or silencing a wat
 
 # BATCHING AND RATE LIMITS
 
-One mail or webhook request contains all notifications that arrive within the batching window (the *gather* setting). If a network switch
-fails and many hosts become unreachable, you therefore receive one message, even without a *depends* setting. Other alert types do not
-batch: an alert program is called once for each notification, and the system log receives one entry for each notification.
+One mail or webhook request contains all notifications that arrive within the time *gather*. The other alert types deliver each notification
+separately.
 
-When an alert has sent as many messages as its rate limit (the *most* setting) allows, further notifications wait and are then combined into
-one message. Informational notifications (*up*, *moved*, *acknowledged* and *resolved*) can use only three quarters of the messages that the
-rate limit allows. The last quarter is reserved for notifications about failures. When notifications are waiting, haven sends those about
-failures first. A burst of informational notifications, as at the startup of a large cluster, therefore cannot delay the report of a later
-failure.
+Beyond the rate limit *most*, notifications wait and are then combined into one message. Informational ones (*up*, *moved*, *acknowledged*
+and *resolved*) can use only three quarters of the limit, and are sent after those about failures.
 
 # DELIVERY, RETRIES AND FAILOVER
 
@@ -104,15 +91,13 @@ Any node can become the leader, so every node tests each alert at startup, after
 If it fails, *haven health* lists the problem *alert-not-ready*. The test verifies the following:
 
 - *exec* and *mon*: the program and its interpreter are executable. The program is not run.
-- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient. The check ends the SMTP session before the DATA
-  command, so no mail is sent. Mail addresses with non-ASCII characters are not checked. Each time the mail server refuses the login, haven
-  doubles the interval before it tests the server again, up to 15 minutes.
+- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient with an ASCII address. A refused login doubles
+  the interval, up to 15 minutes.
 - *webhook*: the host accepts a connection and, for https, has a valid certificate. No request is sent, so a wrong path or token is not
-  detected. If the webhook has an http URL and a *proxy* setting, haven checks only that the proxy accepts a connection.
+  detected. For http through a *proxy*, only the connection to the proxy is tested.
 - *journal*: the journal or syslog is listening.
 
-As soon as a readiness check finds that an alert's destination works again, haven retries the undelivered notifications of that alert.
-*haven reload* also causes an immediate retry.
+Undelivered notifications are retried as soon as this test succeeds again, and at each reload.
 
 # JSON
 
@@ -124,58 +109,45 @@ A webhook with *style* = haven receives this object:
 ```
 
 - _id_ identifies the message and stays the same when delivery is retried.
-- _alert_ is the notification type, such as *down* or *up* (see the *on* setting).
-- _subject_ is a node, a group, or WATCH:SERVICE@HOST. For a watched service, the members _watch_, _service_ and _host_ also contain the
-  three parts of the subject separately.
+- _alert_ is the notification type; see *on*.
+- _subject_ is a node, a group, or WATCH:SERVICE@HOST, whose parts are also in _watch_, _service_ and _host_.
 - _node_ is the node that observed the event, and _time_ is the time of the event, in UTC.
 
 The delivery is successful if the webhook responds with an HTTP status from 200 to 299.
 
 # SETTINGS
 
-The *watch* and *alert* sections belong in the configuration file; see *haven.conf*(5).
-
 ## watch
 
 Defines hosts to monitor, which need not be cluster nodes. One node runs the checks. *haven checks* lists all watched services.
 
 *hosts* = _LIST_
-	Hosts to monitor. Each service is checked on each host. Write each host as an IP address or a host name. You can use host names only if
-	all checks in this *watch* section support host names. An HTTP check, for example, accepts a host name in its *url* setting. Required.
+	Hosts on which each service is checked, as IP addresses or, if all checks of the watch support them, host names. Required.
 
 *on* = _PLACE_
 	Node that runs the checks: *leader* for the cluster leader, or *"group NAME"* for the node that runs that group. Default: leader.
 
 *depends* = _LIST_
-	Watched services, such as the ping of a router, that must work for the hosts of this watch to be reachable. Write each dependency as
-	_WATCH_:_SERVICE_ or _WATCH_:_SERVICE_@_HOST_. Failures in this watch are not reported while a dependency is failing. A dependency
-	written with @_HOST_ is failing if the service is down on that host. A dependency written as _WATCH_:_SERVICE_, without a host, is
-	failing only if _SERVICE_ is down on every host that _WATCH_ monitors. A dependency is also failing if one of its own dependencies is
-	failing. Default: none.
+	Watched services, such as the ping of a router, during whose failure this watch's failures are not reported. Write
+	_WATCH_:_SERVICE_@_HOST_, or _WATCH_:_SERVICE_ for a service that must be down on all of its hosts. Dependencies are transitive.
+	Default: none.
 
 ## watch service
 
-A *service* section in a watch defines one service that each host provides. The service is *down* when any of its checks is down.
-
-The checks are the same as in a group (see *haven-checks*(7)), but each check is written once and runs against every host of the watch. In
-these checks, omit the setting that names the target host, such as *address*: haven sets it to each host of the watch in turn. In all other
-settings, haven replaces *%h* with the host that is being checked, as in url = "http://%h/health". When *%h* in a URL stands for an IPv6
-address, haven adds the required brackets.
+A *service* section in a watch contains checks (*haven-checks*(7)) that run against every host. Omit their target, such as *address*. In
+other settings, *%h* stands for the host, as in url = "http://%h/health"; an IPv6 address gets its brackets.
 
 *period* = _LIST_
 	Times at which failures are reported, in the node's local time. Each entry consists of days of the week, a time range, or both, as in
-	"mon-fri 8:00-18:00", "sat sun" or "22:00-6:00". A range such as "22:00-6:00" ends on the next day. A failure that occurs outside these
-	times is reported when the next period begins, if the service is still down. Default: always.
+	"mon-fri 8:00-18:00", "sat sun" or "22:00-6:00". A failure outside these times is reported when the next period begins, if it still
+	exists. Default: always.
 
 *depends* = _LIST_
-	Other watched services that must work for this service to be reachable. Failures of this service are not reported while one of the
-	listed services is failing. The other services of the watch are not affected. For the syntax, see *depends* in the *watch* section.
-	Default: none.
+	As in *watch*, for this service only. Default: none.
 
 *flapping* = "_NUMBER_ in _TIME_"
-	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. haven sends one *flapping* notification, and then
-	sends no further notifications about the service until its state has been stable for _TIME_. Range of _NUMBER_: 1 to 16.
-	Default: 6 in 10m.
+	A service that changes state this often is flapping. haven sends one *flapping* notification, and no others until the state has been
+	stable for _TIME_. Range of _NUMBER_: 1 to 16. Default: 6 in 10m.
 
 ## alert
 
@@ -205,15 +177,13 @@ types.
 	Default: all types except *problem* and *resolved*.
 
 *for* = _LIST_
-	Restricts the alert to notifications about the listed services, groups and nodes. Each entry names a *watch* section, one service in
-	such a section (_WATCH_:_SERVICE_), a group or a node. Default: all subjects.
+	Restricts the alert to the listed watches, services (_WATCH_:_SERVICE_), groups and nodes. Default: all subjects.
 
 *period* = _LIST_
-	Times at which failures of watched services are reported. The syntax is the same as for the *period* setting under *watch service*
-	above. Default: always.
+	As in *watch service*. Default: always.
 
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
-	Specifies how often or for how long a watched service must fail before this alert reports it. The value has one of three forms:
+	How often or how long a watched service must fail before this alert reports it:
 
 	- _NUMBER_ (1 to 1000): a check has failed this many times in a row, and at least *fall* times.
 	- _TIME_: the failure has lasted this long.
@@ -227,20 +197,18 @@ types.
 	Default: 0s.
 
 *unacknowledged* = _TIME_
-	Escalation delay. The alert reports a failure only if the failure has lasted this long and no operator has acknowledged it. The alert
-	reports a recovery only if it has reported the failure. Range: 0s to 8760h. Default: 0s.
+	Escalation delay: the alert reports only a failure that has lasted this long without being acknowledged. Range: 0s to 8760h.
+	Default: 0s.
 
 *most* = "_NUMBER_ in _TIME_"
-	Rate limit: at most _NUMBER_ messages are sent within _TIME_. Further notifications wait and are then combined into one message. Range
-	of _NUMBER_: 1 to 1000. Default: 60 in 1h.
+	The rate limit for messages; see *BATCHING AND RATE LIMITS*. Range of _NUMBER_: 1 to 1000. Default: 60 in 1h.
 
 *timeout* = _TIME_
 	Delivery timeout. An attempt that takes longer is aborted and retried later. Range: 100ms to 1h. Default: 30s.
 
 ## alert exec
 
-Runs a program for each notification. The notification is considered delivered if the program exits with status 0. The programs of both
-*alert exec* and *alert mon* run as root with full privileges. To run a program as another user, prefix the command with *runuser*(1).
+Runs a program as root for each notification, which is delivered if the program exits with status 0. Use *runuser*(1) to change the user.
 
 The program receives these variables in its environment, and also on standard input as NAME=value lines:
 
@@ -265,23 +233,20 @@ Sends notifications by SMTP.
 	Recipients, such as "ops@example.org" or "Night Shift <night@example.org>". Required.
 
 *from* = _ADDRESS_
-	Sender address. Default: haven@_HOST_, where _HOST_ is the fully qualified host name of the sending node. The node also identifies
-	itself to the mail server with its fully qualified host name.
+	Sender address. Default: haven@_HOST_, where _HOST_ is the fully qualified host name of the sending node.
 
 *server* = _URL_
 	Mail server, as smtp://HOST[:PORT], or as smtps://HOST[:PORT] for TLS from the first byte. Default: smtp://localhost.
 
 *tls* = _WORD_
-	Whether STARTTLS is used. With *try*, haven encrypts the connection if the server supports STARTTLS, but does not verify the
-	certificate. With *require*, haven sends mail only over an encrypted connection to a server with a valid certificate. With *off*, haven
-	does not use STARTTLS. Default: try.
+	With *try*, haven uses STARTTLS if the server offers it, without verifying the certificate. *require* insists on encryption and a valid
+	certificate. *off* disables STARTTLS. Default: try.
 
 *user* = _NAME_
 	User name for SMTP authentication. Requires *password-file*. Default: no authentication.
 
 *password-file* = _PATH_
-	File whose first line is the password. If the server URL begins with smtp://, you must also set *tls = require*, so that the password is
-	never sent unencrypted. Default: none.
+	File whose first line is the password. With smtp://, this requires *tls = require*. Default: none.
 
 *ca* = _PATH_
 	File of trusted CA certificates for verifying the server. Default: the system's certificates.
@@ -317,20 +282,16 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 
 ## alert mon
 
-Runs an alert script that was written for the monitoring daemon *mon*(8), and calls the script in the same way as mon does. For a watched
-service, the script receives the options -s (service name), -g (watch name), -h (hosts of the watch) and -t (time of the event), plus -u for
-a recovery or -a for an acknowledgment. haven passes these options to the script first, followed by the arguments from the *command*
-setting. haven also sets mon's environment variables, whose names begin with MON\_. The script's standard input begins with the names of the
-failed hosts.
+Runs an alert script of *mon*(8) as root. Before its own arguments, the script gets -s (service), -g (watch), -h (hosts) and -t (time),
+plus -u for a recovery or -a for an acknowledgment. It also gets mon's environment variables, and the failed hosts on standard input.
 
 *command* = _COMMAND_
 	The script and its own arguments. Required.
 
 ## alert journal
 
-Writes each notification to the systemd journal or, if there is no journal, to syslog. The notification is considered delivered as soon as
-the journal or syslog has accepted it. Each environment variable that an *alert exec* program would receive, except *HAVEN_DROPPED*, becomes
-a field of the journal entry. For example, *journalctl HAVEN_ALERT=down* lists the failures. This alert type has no settings of its own.
+Writes each notification to the systemd journal or, if there is no journal, to syslog. The variables of *alert exec*, except
+*HAVEN_DROPPED*, become fields, so *journalctl HAVEN_ALERT=down* lists the failures. There are no further settings.
 
 # EXAMPLES
 

@@ -6,36 +6,28 @@ haven-checks - health check types of haven and their settings
 
 # DESCRIPTION
 
-A health check tests a service repeatedly to find out whether the service works. Each single test is called a _probe_. Checks are written
-inside other sections of *haven.conf*(5):
+A health check tests a service repeatedly, and each test is a _probe_. Checks are written inside other sections of *haven.conf*(5):
 
 ```
 check KIND { setting = value }
 ```
 
-The checks of a node run in one unprivileged process, _haven-checker_ (the _checker_). Each director has its own additional
-checker process. *command* checks that have a *user* setting also run in a separate checker process. Checks run concurrently, so a slow
-check does not delay the others. Only the checker parses the responses of the checked services. A response is limited to 64 KiB of headers
-and 1 MiB of body, and must arrive within the check's *timeout*.
+Checks run concurrently in the unprivileged process _haven-checker_, the only one that parses the responses. Each director has a checker of
+its own. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
 
 ## States
 
-A check starts in the state _unknown_. It becomes _up_ after the number of consecutive successes given by the *rise* setting, and _down_
-after the number of consecutive failures given by the *fall* setting.
+A check starts as _unknown_. It is _up_ after *rise* consecutive successes, and _down_ after *fall* consecutive failures.
 
-A _local error_ is a problem on the checking node that prevents a probe, such as no free file descriptor, a missing source address, or a
-checker that is not running. A local error is not treated as a failure of the service, and the check keeps its state. However, the state of
-the check becomes _unknown_ after as many consecutive local errors as the *fall* setting specifies. On an overloaded machine, the process
-that runs the checks can itself stall. If a probe fails during such a stall, haven discards the result and repeats the probe once.
+A _local error_, such as a lack of file descriptors or a missing source address, prevents a probe but is not a failure of the service. After
+*fall* of them in a row, the check is _unknown_. A probe that fails while the checker itself stalls is repeated once.
 
-A service might need some time to open its port after its group has started. For a grace period after the start of the group, haven
-therefore does not treat a refused connection as a failure of the group. The grace period ends as soon as the check is up for the first
-time. At most, it lasts for the longest *start-timeout* among the group's *service*, *process*, *script* and *ocf* resources.
+After a group has started, a refused connection does not count until the check has been up once, or for the longest *start-timeout* of its
+*service*, *process*, *script* and *ocf* resources.
 
 ## Failure reasons
 
-*haven status* shows the state of a check, the reason for that state, and what the probe observed. All check types use the following
-reasons, which are listed here by their names in the JSON output:
+All check types use these reasons, which have the following names in JSON:
 
 - Success: *works*.
 - Connection: *refused* (nothing is listening), *no-connection* (not connected within the timeout), *unreachable*, *reset*, *closed* (the
@@ -51,20 +43,14 @@ reasons, which are listed here by their names in the JSON output:
 
 ## Host names
 
-A _HOST_ is an IP address or a host name. A host name is resolved before each probe, and the lookup must finish within the check's
-*timeout*. The lookup follows the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If the check has a *source* setting, haven uses
-only those addresses of the host that have the same IP version (IPv4 or IPv6) as the source address. If the name has several addresses, they
-are tried in turn until one accepts the connection. Each address gets a share of the time that remains of the check's *timeout*, so that one
-unresponsive address cannot use up all of it. The *icmp*, *dns*, *sip* and *radius* checks open no connection. They try a host's next IP
-address only if the previous address is unreachable.
-
-The check fails if the name has no address (*name-not-found*) or the name servers do not respond (*no-lookup*), even though the service
-itself might be healthy. To make a check independent of DNS, use an IP address.
+A _HOST_ is an IP address or a host name. A name is resolved before each probe, within the *timeout*, and only to the IP version of any
+*source*. Several addresses are tried in turn, each with a share of the remaining time; the *icmp*, *dns*, *sip* and *radius* checks go on
+only if an address is unreachable. A failed lookup fails the check, so use an IP address to be independent of DNS.
 
 ## Regular expressions
 
 A _REGEX_ is an extended regular expression; see *regex*(7). *^* and *$* match at the start and end of each line, whether lines end in LF or
-CRLF. In UTF-8 text, a dot matches a whole character even if the character has several bytes, so "St.rung" matches Störung.
+CRLF. In UTF-8 text, a dot matches a whole character.
 
 An expression that begins with *(\*PERL)* uses Perl syntax instead; see *pcre2pattern*(3). With Perl syntax, *^* and *$* match at the start
 and end of the whole text. For example, "(\*PERL)(?i)ready" ignores case, and "(\*PERL)(?s)^(?!.\*error)" matches text that does not contain
@@ -72,9 +58,8 @@ and end of the whole text. For example, "(\*PERL)(?i)ready" ignores case, and "(
 
 ## File access
 
-A health check opens files with the permissions of the _checker user_. That user is the account _haven_ or, if that account does not exist,
-the account _nobody_. This user must be able to read the files named in the settings *ca*, *certificate*, *key* and *password-file*. If a
-*ca* file or a *password-file* is unreadable, the check is _unknown_.
+Checks open files as the _checker user_: _haven_, or _nobody_ if that account does not exist. This user must be able to read *ca*,
+*certificate*, *key* and *password-file*. If a *ca* file or a *password-file* is unreadable, the check is _unknown_.
 
 # CHECK TYPES
 
@@ -86,12 +71,12 @@ These settings apply to all check types.
 	Name that distinguishes the check from others in the same section. Default: the check type.
 
 *penalty* = _NUMBER_
-	For a check in a *node* section: while the check is down, the penalty is subtracted from the node's *preference* score in every group.
-	With 0, a check that is down overrides the scores, and the node runs a group only if no healthy node can. Range: 0 to 1000. Default: 0.
+	For a check in a *node* section, the amount that is subtracted from the node's *preference* scores while the check is down. With 0, the
+	node then runs a group only if no healthy node can. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
-	Time between probes. haven might start a probe slightly late, so that it can start the probes of many checks together. This delay is at
-	most 5% of the interval, and at most 100ms. Range: 50ms to 24h. Default: 1s.
+	Time between probes. To start many together, haven can delay a probe by 5% of this time, and at most 100ms. Range: 50ms to 24h.
+	Default: 1s.
 
 *quick* = _TIME_
 	A shorter time between probes, which applies while the state is unknown or the last probe contradicts it. The value must not exceed
@@ -122,21 +107,18 @@ Opens a TCP connection, optionally sends data and matches the response, and clos
 	Port of the server. Range: 1 to 65535. Required.
 
 *send* = _TEXT_
-	Data to send after connecting. The escape sequences \\r, \\n, \\t and \\xHH stand for a carriage return, a line feed, a tab and a byte
-	in hexadecimal. If you enclose the text in single quotes, you do not have to double the backslashes, as in 'QUIT\\r\\n'.
-	Default: nothing.
+	Data to send after connecting, with the escape sequences \\r, \\n, \\t and \\xHH. In single quotes, the backslashes need not be doubled,
+	as in 'QUIT\\r\\n'. Default: nothing.
 
 *expect* = _REGEX_
-	Expression that the first 4 KiB of the response must match. The check stops reading as soon as the expression matches. Without this
-	setting, the probe succeeds when the connection is established. Default: none; connecting is sufficient.
+	Expression that the first 4 KiB of the response must match. Default: none; connecting is sufficient.
 
 ## check http
 
 Fetches a URL, using a new connection for each probe. The check does not decompress a compressed response.
 
 *url* = _URL_
-	The http or https URL to fetch. If the URL contains a password, as in http://anna:secret@10.0.0.7/, haven sends the password to the
-	server but does not display it. Required.
+	The http or https URL to fetch, which can contain a user and password. Required.
 
 *address* = _ADDRESS_
 	IP address to connect to, regardless of the host in *url*. Default: the host in *url*.
@@ -151,38 +133,34 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 	Request headers, each written as "Name: value". At most 16. Default: none.
 
 *body* = _TEXT_
-	Body of the request. Setting a body selects the method POST. Specify the content type in the *header* setting, as in "Content-Type:
-	application/json". Default: none.
+	Body of the request, which selects the method POST. Give its Content-Type in *header*. Default: none.
 
 *status* = _LIST_
 	Accepted status codes, each a code such as 200 or a range such as 200-399. At most 8. Default: 200-399.
 
 *expect* = _REGEX_
-	Expression that the first MiB of the body must match. If the expression matches within the first 64 KiB, the check does not read the
-	rest of the body. If the expression uses Perl syntax, the check reads the body (up to 1 MiB) even if its beginning already matches.
+	Expression that the first MiB of the body must match. Except with Perl syntax, a match in the first 64 KiB ends the reading.
 	Default: any body is accepted.
 
 *digest* = _HEX_
-	Digest that the whole body must have: 64 hexadecimal digits for SHA-256, or 32 for MD5. To compute the value, run *curl -s* _URL_ *|
-	sha256sum*. The check reads the body to its end, regardless of its size. If the digest differs, the check fails and reports the digest
-	of the body that it received. Default: none.
+	Digest that the whole body, of any size, must have: 64 hexadecimal digits for SHA-256, or 32 for MD5. A failure reports the actual
+	digest. Default: none.
 
 *redirect* = *stay*|*follow*
-	With *stay*, the check does not follow a redirect, and evaluates the redirect response. With *follow*, the check follows up to 5
-	redirects and evaluates the final response. Default: stay.
+	With *stay*, the check evaluates a redirect itself. With *follow*, it follows up to 5 redirects. Default: stay. 
 
 *version* = *1.1*|*2*
-	HTTP version. With *2*, the check negotiates HTTP/2 by ALPN for an https URL, and sends HTTP/2 without negotiation for an http URL. In
-	both cases, the check fails if the server does not respond with HTTP/2. Default: 1.1.
+	HTTP version. With *2*, the server must respond with HTTP/2, negotiated by ALPN for https and without negotiation for http.
+	Default: 1.1.
 
 *verify* = yes|no
 	For https, whether the server certificate must be valid for the host in *url*. Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *File access*). Default: the system's certificates.
+	File of trusted CA certificates. Default: the system's certificates.
 
 *certificate* = _PATH_
-	Client certificate file, for a server that requires one. The user that runs the checks must be able to read the file. Default: none.
+	Client certificate file, for a server that requires one. Default: none.
 
 *key* = _PATH_
 	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.
@@ -223,11 +201,10 @@ Performs a TLS handshake and inspects the server certificate. A certificate that
 	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Whether the certificate must be valid for *server-name*, or else for *address*. Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *File access*). Default: the system's certificates.
+	File of trusted CA certificates. Default: the system's certificates.
 
 ## check dns
 
@@ -252,26 +229,21 @@ the query is repeated over TCP.
 	Default: any answer is accepted, but there must be one.
 
 *others* = yes|no
-	With *yes*, the check succeeds if at least one answer is listed in the *expect* setting, and ignores all other answers. Use this
-	setting, for example, to check the SPF record of a domain that also has other TXT records. Default: no.
+	With *yes*, one answer that is listed in *expect* is enough, as for an SPF record among other TXT records. Default: no.
 
 ## check command
 
 Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs in the directory
-_/_, with standard input from _/dev/null_. Unless *user* is set, the command runs as _haven_ or _nobody_ (the checker user), and cannot gain
-any privilege except CAP_NET_RAW, so *sudo*(8) does not work. Programs whose executable file grants CAP_NET_RAW, such as *fping*(8) and
-check_icmp, can still send pings. Every process that runs as the same user can read the command's arguments and environment, so put
-passwords in a file that the command reads.
+_/_, with standard input from _/dev/null_. Unless *user* is set, it runs as the checker user and can gain no privilege except CAP_NET_RAW,
+so *fping*(8) works but *sudo*(8) does not. Keep passwords in a file, because other processes of that user can read the arguments and the
+environment.
 
-haven shows the first line of the command's standard output as the result of the check. If standard output is empty, haven shows the first
-line of standard error. With *style = mon*, standard output and standard error are merged. After the first line, haven reads up to 16 MiB of
-further output and discards it. When the check's *timeout* expires, haven sends SIGTERM to the command and the other processes in its
-session, and SIGKILL one second later. When a command exits, haven kills any of its child processes that are still running. If a command
-cannot be killed, the check starts no new command until the old one has exited.
+The first line of standard output, or else of standard error, is the check's message; *style = mon* merges both. Up to 16 MiB of further
+output is discarded. At the *timeout*, the command's session gets SIGTERM, and SIGKILL one second later. Children that outlive the command
+are killed. If a command cannot be killed, the check starts no new command until the old one has exited.
 
-At most 512 commands run at the same time. A command might fail to start, for example because of this limit. haven counts a command that
-does not start as an error on the checking node, not as a failure of the service (see *States*). On a busy machine, a command seldom
-finishes within the default *timeout* of one second, so set a longer timeout.
+At most 512 commands run at once, and one that cannot start is a local error. On a busy machine, a command seldom finishes within the
+default *timeout* of one second, so set a longer timeout.
 
 *command* = _COMMAND_
 	Absolute path of the program, followed by its arguments. No shell is involved. Required.
@@ -280,10 +252,9 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	How the exit status is interpreted:
 
 	- *exit*: 0 is success, and any other status is failure.
-	- *nagios*: 0 is success, 1 is WARNING (see the *warning* setting), 3 (UNKNOWN) is an error of the check rather than of the service (a
-	  local error), and any other status is failure. haven shows the plugin's performance data after the plugin's message.
-	- *mon*: 0 is success, and any other status is failure. haven appends the hosts in the *hosts* setting to the command's arguments. The
-	  command is expected to print the names of the failed hosts in its first line of output.
+	- *nagios*: 0 is success, 1 is WARNING (see *warning*), 3 (UNKNOWN) is a local error, and any other status is failure. Performance data
+	  is shown after the message.
+	- *mon*: like *exit*. The command gets *hosts* as arguments, and prints the failed ones in its first line.
 
 	A *mon* monitor also receives these environment variables:
 
@@ -301,33 +272,27 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	contains *%h*. With *style = mon*, the host is appended even then. *hosts = {}* appends nothing. Default: none.
 
 *warning* = *works*|*fails*
-	How the WARNING status of a Nagios plugin is treated. With *works*, the probe succeeds, and haven shows the warning message. With
-	*fails*, the probe fails with the reason *limit*. Default: works.
+	Whether the WARNING status of a Nagios plugin is a success (*works*), or a failure with the reason *limit* (*fails*). Default: works.
 
 *environment* = _LIST_
-	Environment variables, each as NAME=VALUE. The command always receives PATH and LANG as well; an entry in this list can override either
-	of them. At most 32. Default: none.
+	Up to 32 environment variables as NAME=VALUE, in addition to PATH and LANG. Default: none.
 
 *weight* = *yes*|*no*
-	For a check in a *pool*: whether a percentage at the start of the output scales the weight of the real server. _75%_ gives three
-	quarters of the configured weight. At 0%, the server receives no new connections, but the check does not fail. Without a number, the
-	server has its full weight. If several checks report a weight, the lowest applies. Default: no.
+	For a check in a *pool*: whether a percentage at the start of the output, such as _75%_, scales the weight of the real server. At 0%,
+	the server receives no new connections, but the check does not fail. If several checks report a weight, the lowest applies. Default: no.
 
 *user* = _USER_[:_GROUP_]
-	Runs the command as this user, such as *root* or *mysql*, with the user's supplementary groups. _GROUP_ replaces the user's primary
-	group. Both are names, not numbers. The command also receives HOME, USER and LOGNAME, unless *environment* sets them. The command can
-	use *sudo*(8) and setuid programs. haven does not test who can modify the program, so make sure that no less privileged user can write
-	to the program or its directories.
+	Runs the command as this user, with its supplementary groups and with HOME, USER and LOGNAME. _GROUP_ replaces the user's primary group.
+	Both are names, not numbers. The command can use *sudo*(8) and setuid programs. Make sure that no less privileged user can modify the
+	program, because haven does not test that.
 
-	Such checks run in a separate checker process, which probes no network service, with a helper that keeps root privileges in order to
-	switch the user. havend must run as root. If the user or group cannot be looked up within *timeout*, the probe is a local error (see
-	*States*). Every node that might run the check also looks the user up every 20 s, and reports the problem *user-missing*.
-	Default: the checker user.
+	Such checks run in a separate checker, which probes no network service and has a privileged helper, so havend must run as root. A failed
+	lookup of the user is a local error. Default: the checker user.
 
 ## check file
 
-Checks that a file exists and, optionally, that it is recent and large enough. If the user that runs the checks (_haven_ or _nobody_) has no
-permission to access the file, the state of the check is _unknown_.
+Checks that a file exists and, optionally, that it is recent and large enough. Without permission to access the file, the check is
+_unknown_.
 
 *path* = _PATH_
 	File or directory to check. Required.
@@ -340,16 +305,15 @@ permission to access the file, the state of the check is _unknown_.
 
 ## check heartbeat
 
-Detects a program that hangs. The monitored program must regularly update the modification time of a file, with _haven_beat()_ from
-libhaven, *touch*(1) or any other method. If the updates stop for too long, the check is down and its group is restarted or moved, even if
-the program is still running and its port is open. The user that runs the checks must be able to access the file (see *File access*).
+Detects a program that hangs. The program must regularly update the modification time of a file, with _haven_beat()_ from libhaven or with
+*touch*(1).
 
 *path* = _PATH_
 	File that the program updates, preferably on a memory file system, such as _/run/shop/alive_. Required.
 
 *age* = _TIME_
-	The probe fails if the file has not been updated for this long. Choose a value that is several times as long as the interval at which
-	the program updates the file. Range: 100ms to 24h. Default: 10s.
+	The probe fails if the file has not been updated for this long. Choose several times the interval of the updates. Range: 100ms to 24h.
+	Default: 10s.
 
 ## check disk
 
@@ -366,17 +330,14 @@ Checks the free space of a file system.
 	Default: 0.
 
 *space* = _BYTES_
-	Minimum free space as an absolute size. The suffixes K, M, G and T are powers of 1024. The file system must satisfy both this limit and
-	the percentage in the *free* setting. Set *free = 0* to use only the absolute limit. Default: 0.
+	Minimum free space, with the suffix K, M, G or T for powers of 1024. It applies in addition to *free*. Default: 0.
 
 ## check load
 
 Checks the load average of the local machine.
 
 *percent* = _NUMBER_
-	Highest acceptable load average, as a percentage of the number of CPUs. For example, 100 allows a load average of 4 on a machine with
-	four CPUs. The load average is the number of processes that are running or are waiting for a CPU or a disk. Range: 1 to 100000.
-	Required.
+	Highest acceptable load average, as a percentage of the number of CPUs. Range: 1 to 100000. Required.
 
 *minutes* = *1*|*5*|*15*
 	Period of the load average, in minutes. Default: 5.
@@ -393,7 +354,7 @@ Checks that a program is running on the local machine. Zombie processes are igno
 
 ## check interface
 
-Checks that a local network interface is up and has carrier, which means that the cable is connected and the other end is active.
+Checks that a local network interface is up and has carrier.
 
 *device* = _INTERFACE_
 	Name or alternative name of the interface. Required.
@@ -403,39 +364,32 @@ Checks that a local network interface is up and has carrier, which means that th
 
 ## check trap
 
-This check is passive: another program does the monitoring and sends its result to haven as a _trap_, a UDP message in the format of
-*mon*(8). You can send traps with mon's trap.alert or from *bash*(1) (see *EXAMPLES*). Each probe evaluates the most recently received trap.
-The value 0 in the trap's _sta_ field means success, and any other value means failure. haven shows the trap's _sum_ (summary) field as the
-check's message.
+A passive check: another program sends its result as a _trap_, a UDP message in the format of *mon*(8) (see *EXAMPLES*). Each probe
+evaluates the latest trap, whose _sta_ field is 0 for success, and whose _sum_ field is the message. Traps, including the password, are not
+encrypted, and the sender address of a UDP datagram can be forged.
 
-Traps must reach the node that currently runs the check, so send them to all nodes. The setting *on = "group NAME"* in a *watch* section
-makes the check run on the node that runs that group. With this setting, it is sufficient to send the traps to the group's virtual IP.
+Send traps to all nodes, or to the virtual IP of the group that the *watch* names in its *on* setting.
 
-The check has no result until the first trap arrives. The latest trap is not lost when the process that runs the checks is restarted. When
-another node takes over the checks of a *watch* section, that node also receives the latest trap. Neither a restart nor a change of node
-resets the *within* and *lasts* timers: they count from the trap's original arrival. When you test a trap check with *haven checks --try*,
-the command waits for a trap for at most the check's *timeout*. Traps, including the password, are not encrypted, and the sender address of
-a UDP datagram can be forged.
+The check has no result until the first trap arrives. The latest trap and its time survive a restart of the checker and a change of the
+node. *haven checks --try* waits for a trap for the *timeout*.
 
 *group* = _NAME_
-	The check accepts only traps whose _grp_ field (the mon host group) has this value. Required.
+	The required value of the trap's _grp_ field. Required.
 
 *service* = _NAME_
-	The check accepts only traps whose _svc_ field (the mon service) has this value. Required.
+	The required value of the _svc_ field. Required.
 
 *address* = _HOST_
-	Sender from which traps are accepted. If you omit this setting in a *watch* section, traps are accepted only from the monitored host.
-	Default: any sender.
+	Sender from which traps are accepted; in a *watch*, the monitored host. Default: any sender.
 
 *port* = _NUMBER_
-	Local UDP port to listen on. If the check has a *source* setting, it listens only on the address in that setting. Range: 1 to 65535.
-	Default: 2583.
+	Local UDP port, on the address in *source* if that is set. Range: 1 to 65535. Default: 2583.
 
 *user* = _NAME_
-	The check accepts only traps whose _usr_ field (the user name) has this value. Default: any.
+	The required value of the _usr_ field. Default: any.
 
 *password* = _TEXT_
-	The check accepts only traps whose _pas_ field (the password) has this value. Default: any.
+	The required value of the _pas_ field. Default: any.
 
 *within* = _TIME_
 	The check fails if no trap has arrived for this long. 0s means no limit. Range: 0s to 8784h. Default: 0s.
@@ -451,8 +405,7 @@ The check types *ftp*, *smtp*, *imap*, *pop3*, *ldap*, *redis*, *postgresql*, *m
 
 # EXAMPLES
 
-The first example checks the web server of a group. The second example is a bash command that reports a successful backup to a *trap* check.
-The pipe through *cat* makes bash send the whole trap in one datagram instead of one datagram per line.
+A check of a group's web server, and a bash command that sends a trap. *cat* joins its lines into one datagram.
 
 ```
 group web {

@@ -122,13 +122,12 @@ settings, health checks and commands are the same as with IPVS, with these excep
 virtual IPs do.
 
 *backend* = _WORD_
-	Kernel facility that distributes the connections. *ipvs* selects IPVS. *nft* selects nftables, which is intended for kernels without
-	IPVS and supports only *forward = masq* (see *NFTABLES BACKEND*). *auto* selects IPVS if the kernel has it when the director starts,
-	and nftables otherwise. Default: ipvs.
+	With *ipvs*, IPVS distributes the connections, and with *nft*, nftables (see *NFTABLES BACKEND*). *auto* selects IPVS if the kernel has
+	it when the director starts, and nftables otherwise. Default: ipvs.
 
 *masquerade* = *yes*|*no*
-	Enables source NAT in the nftables backend. With source NAT, the real servers see the director's address as the client address, so they
-	do not need the director as their gateway. This setting is not allowed with *backend = ipvs*. Default: no.
+	Enables source NAT in the nftables backend, so that the real servers need not use the director as their gateway. They then see its
+	address instead of the client's. This setting is not allowed with *backend = ipvs*. Default: no.
 
 *sync-interface* = _NAME_
 	Network interface over which the active director sends its connection state; see *FAILOVER*. Only one director in the configuration can
@@ -174,8 +173,7 @@ the check, *%h* stands for the server's address and *%p* for its port, as in url
 	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
 
 *tunnel-port* = _NUMBER_
-	UDP port of a *gue* tunnel. You must set a port other than 0 for a *gue* tunnel. With the other tunnel types, the value must be 0.
-	Range: 0 to 65535. Default: 0.
+	UDP port of a *gue* tunnel, which requires one. Other tunnels require 0. Range: 0 to 65535. Default: 0.
 
 *tunnel-checksum* = _WORD_
 	Checksum mode of *gue* and *gre* tunnels: *none*, *full* or *remote*. Default: none.
@@ -185,14 +183,11 @@ the check, *%h* stands for the server's address and *%p* for its port, as in url
 	Range: 0 to 65535. Default: 1.
 
 *connections* = _NUMBER_
-	Upper connection threshold. A server that has this many concurrent connections receives no new ones. 0 means no limit.
-	Range: 0 to 1000000000. Default: 0.
+	A server that has this many connections receives no new ones. 0 means no limit. Range: 0 to 1000000000. Default: 0.
 
 *connections-again* = _NUMBER_
-	Lower connection threshold. A server that has reached the upper threshold (the *connections* setting) receives new connections again
-	when its connection count has fallen to this value. The value must not exceed the *connections* setting. The value 0 means three
-	quarters of *connections*.
-	Range: 0 to 1000000000. Default: 0.
+	The number of connections, at most *connections*, at which a full server receives new ones again. 0 means three quarters of
+	*connections*. Range: 0 to 1000000000. Default: 0.
 
 *on-down* = _COMMAND_
 	Command to run when a health check marks a server of the pool as down. See *STATE CHANGE COMMANDS*. Default: none.
@@ -249,11 +244,9 @@ all ports, and must have the *persistence* setting.
 	Pools whose servers handle this service. Several services can share a pool. Required.
 
 *scheduler* = _NAME_
-	Algorithm that chooses the server for a new connection, given as the name of a kernel scheduler: *wlc*, *wrr*, *lc*, *rr*, *sed*,
-	*nq*, *sh*, *mh*, *dh*, *fo*, *ovf*, *lblc* or *lblcr*. The schedulers *sh*, *mh* and *dh* choose the server by a hash. If the hash
-	selects a server with weight 0, such as a drained server, the client's connection fails. With *sh* and *mh*, set the scheduler flag
-	*fallback* to send these clients to another server.
-	Default: wlc; wrr with backend = nft.
+	The kernel's scheduler: *wlc*, *wrr*, *lc*, *rr*, *sed*, *nq*, *sh*, *mh*, *dh*, *fo*, *ovf*, *lblc* or *lblcr*. If the hash of *sh*,
+	*mh* or *dh* selects a server with weight 0, such as a drained one, the connection fails; see the flag *fallback*. Default: wlc; wrr
+	with backend = nft.
 
 *scheduler-flags* = _LIST_
 	Options of *sh* and *mh*. *fallback* sends the client to another server if the hashed one has weight 0 or accepts no more connections.
@@ -263,9 +256,8 @@ all ports, and must have the *persistence* setting.
 	Whether to choose a server separately for each packet. Requires *protocol = udp*. Default: no.
 
 *persistence* = _TIME_
-	Persistence timeout, in whole seconds. A client that has no open connections stays assigned to its server for this long. If the server
-	is drained or quiesced, the client moves to another server with its next connection (see *PERSISTENT AND UDP CLIENTS*). 0s disables
-	persistence. Range: 0s to 744h. Default: 0s.
+	Whole seconds for which a client without open connections stays assigned to its server. 0s disables persistence. Range: 0s to 744h.
+	Default: 0s.
 
 *persistence-mask* = _NUMBER_
 	Prefix length of the networks whose clients count as one client for persistence. With 0, each address counts separately. The maximum for
@@ -305,9 +297,8 @@ all ports, and must have the *persistence* setting.
 
 # STATE CHANGE COMMANDS
 
-Every node of the director's group checks the real servers, and runs the *on-down* and *on-up* commands according to its own results. The
-commands run as root and without a shell. The load balancer does not wait for the commands to finish. haven adds no arguments, and sets
-these environment variables:
+Every node of the group runs the *on-down* and *on-up* commands according to its own checks, as root and without waiting. The environment
+has these variables:
 
 *HAVEN_STATE*
 	*up* or *down*.
@@ -328,9 +319,8 @@ When haven starts or restarts, or a reload adds a virtual service, haven runs th
 After a restart, *on-down* also runs again for each server that is still down; the *on-up* of a server runs only on recovery. A server's
 command runs once for each change, even if several services share its pool, and never while the server is drained.
 
-A director runs at most 8 commands at a time, and only one for each server or service. Further commands wait for their turn. haven skips a
-waiting command if the server or service returns to its previous state before the command can start. haven kills a command after 60 seconds.
-A command that fails is reported in *haven events* and is not retried.
+A director runs at most 8 commands at a time, and one for each server or service. A waiting command is skipped if the state changes back.
+haven kills a command after 60 seconds. A command that fails is reported in *haven events* and is not retried.
 
 # KERNEL MODULES
 

@@ -17,17 +17,15 @@ group files {
 
 # DESCRIPTION
 
-A *filesystem* section manages a file system on shared storage, such as a disk array that is attached to two servers. The active node mounts
-the file system. Another node mounts it only after the active node has unmounted it or is confirmed to be powered off. The file system is
-never mounted on two nodes at once.
+A *filesystem* section manages a file system on shared storage. The active node mounts it, and another node does so only after that node has
+unmounted it or is confirmed to be off.
 
 # SECTIONS
 
 ## filesystem
 
-A *filesystem* _PATH_ section in a group defines a file system that is mounted at _PATH_. haven creates the mount point if it does not
-exist. Remove the file system from _/etc/fstab_, or give it the *noauto* option there. See *NESTED MOUNT POINTS* if one mount point is below
-another.
+A *filesystem* _PATH_ section in a group mounts a file system at _PATH_, which is created if necessary. Remove the file system from
+_/etc/fstab_, or give it the *noauto* option there.
 
 *device* = _PATH_
 	The block device. Use a name that is the same on all nodes and after every boot, such as one in /dev/disk/by-id or
@@ -41,9 +39,8 @@ another.
 	Options for *mount*(8), such as "noatime,discard". Default: none.
 
 *guard* = _WORD_
-	How haven prevents writes from a node that is presumed to have failed. With *cluster*, another node mounts the file system only when the
-	failed node is confirmed to be off. With *reservation*, the disk rejects the failed node's writes. *lease* adds a disk heartbeat to
-	*cluster*. See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
+	What prevents writes from a node that is presumed to have failed: the confirmation that it is off (*cluster*), the disk itself
+	(*reservation*), or the confirmation and a disk heartbeat (*lease*). See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
 
 *lease* = _PATH_
 	The partition to which the active node writes its disk heartbeat when *guard = lease* is set. The partition must be empty, at least one
@@ -54,8 +51,7 @@ another.
 	be the same on all nodes and readable only by root. Default: none.
 
 *key-command* = _COMMAND_
-	A command that prints the LUKS passphrase on one line, such as the client program of a key server. Use it instead of the *key* setting.
-	The output of the command is passed only to cryptsetup. Default: none.
+	Instead of *key*, a command that prints the LUKS passphrase on one line, such as the client of a key server. Default: none.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. A check verifies that the file system is mounted read-write, that nothing is mounted over it, that
@@ -66,50 +62,42 @@ another.
 	result. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
-	Time allowed for mounting the file system. A mount that takes longer is treated as a failed start. A file system check (fsck) is not
-	subject to this timeout.
-	Range: 1s to 1h. Default: 5m.
+	Time allowed for mounting, not counting a file system check. Range: 1s to 1h. Default: 5m.
 
 *stop-timeout* = _TIME_
-	Time allowed for unmounting the file system. An unmount that takes longer is treated as a failed stop. However, haven waits beyond this
-	time as long as cached data is still being written to the disk. Range: 1s to 1h. Default: 1m.
+	Time allowed for unmounting. haven waits longer while cached data is still being written. Range: 1s to 1h. Default: 1m.
 
 ## nfs
 
-An *nfs* _NAME_ section in a group defines an NFS server for protocol versions 4.0 to 4.2, and optionally version 3. The server moves with
-the group. During a failover, clients wait for a few seconds and then continue with their open files and locks intact.
+An *nfs* _NAME_ section in a group defines a server for NFS 4.0 to 4.2, and optionally version 3. During a failover, clients wait for a few
+seconds and then continue with their open files and locks intact.
 
-Place the *nfs* section after the file system and immediately before the virtual IP (see *EXAMPLES*), because clients must be able to
-reconnect within 30 seconds of the server's start. Clients mount the export through the virtual IP of the group. Do not use the *soft*
-mount option, which turns a failover into I/O errors.
+Place the section after the file system and immediately before the virtual IP, because clients must be able to reconnect within 30 seconds
+of the server's start. Do not use the *soft* mount option, which turns a failover into I/O errors.
 
-Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disable the systemd service that these packages install, with
-*systemctl disable --now nfs-ganesha*. Users are identified by numeric ID, so the IDs must match on the server and the clients.
+Install _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disable the unit _nfs-ganesha_. User IDs must match on the server and the
+clients.
 
 *export* = _LIST_
-	The directories that clients may mount. The directories must be on a file system that belongs to the same group. If a directory does not
-	exist, haven creates it with root as the owner. An export path can contain symbolic links, as long as they point to a location on the
-	group's file systems. Required.
+	The directories that clients may mount, which must be on the group's file systems, also through symbolic links. A missing directory is
+	created with root as its owner. Required.
 
 *clients* = _LIST_
-	The addresses and networks that may mount the exports, such as 10.0.0.0/24. Default: any host that can reach the server.
-	haven's health check connects from the NFS server's own address (the *address* setting, or 127.0.0.1). haven therefore always allows
-	that address to access the exports. The health check can only read file attributes and list directories, as the user nobody.
+	The addresses and networks that may mount the exports, such as 10.0.0.0/24. The server's own address (*address*, or 127.0.0.1) may
+	always read attributes and list directories as the user nobody, for the health check. Default: any host that can reach the server.
 
 *nfsv3* = yes|no
 	With *yes*, clients may also use NFS version 3. After a failover, haven asks each client that held a lock to reclaim it. Default: no.
 
-	An NFSv3 server cannot tell when all clients have reclaimed their locks. After every start, the server therefore waits for the whole
-	grace period (see *lease*). During that period, it grants no new locks, and NFSv4 clients cannot open files. Reading and writing
-	continue. NFSv3 locks do not expire: the locks of a client that has crashed are released when that client has rebooted.
+	An NFSv3 server waits for the whole grace period (see *lease*) after every start. Meanwhile, reading and writing continue, but no new
+	locks are granted and NFSv4 clients cannot open files. The NFSv3 locks of a crashed client last until it has rebooted.
 
-	Every node must run rpcbind (*systemctl enable --now rpcbind*). haven runs its own rpc.statd, from the package _nfs-common_, so the
-	node's own rpc.statd must not run (*systemctl mask --now rpc-statd*). Without that service, the node itself can mount NFSv3 exports only
-	with the option *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
+	Every node must run rpcbind. haven runs its own rpc.statd from the package _nfs-common_, so mask the unit _rpc-statd_; the node itself
+	can then mount NFSv3 only with *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not
+	be set.
 
-	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to the NFS port (the *port* setting).
-	Connections from the virtual IP must be able to reach rpcbind, rpc.statd and the lock manager of each client. A client that does not
-	receive haven's request to reclaim its locks within the grace period loses its locks.
+	Clients must also reach the TCP and UDP ports 111, 4045, 4046 and 20048. The virtual IP must reach rpcbind, rpc.statd and the lock
+	manager of each client, or the client loses its locks in a failover.
 
 *read-only* = yes|no
 	Whether the directories are exported read-only. Default: no.
@@ -118,8 +106,8 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	Which client users are mapped to the user nobody: *root*, *all* or *none*. Default: root.
 
 *address* = _ADDRESS_
-	Restricts the server to listening on this address. Use this setting if several groups with an NFS server can run on the same node. If
-	you use this setting, list the group's virtual IP (its *address* section) before the *nfs* section. Default: all addresses.
+	The only address on which the server listens, so that several NFS servers can share a node. List that virtual IP before the *nfs*
+	section. Default: all addresses.
 
 *port* = _NUMBER_
 	The port on which the server listens. Range: 1 to 65535. Default: 2049.
@@ -135,18 +123,17 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 
 *monitor-interval* = _TIME_
 	The interval between health checks. A check looks up each export as a client does, and verifies that there is free space for the client
-	recovery records. haven treats the NFS server as failed only if none of its exports is available. Less serious problems that the check
-	finds are only reported, in *haven health*. If the NFS server process exits, haven notices immediately, without waiting for the next
-	check. Range: 1s to 24h. Default: 10s.
+	recovery records. The server has failed if it exits, which is noticed at once, or if none of its exports is available. Other findings
+	are only reported. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
 	The time within which the server must answer a health check. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
-	Time allowed for the NFS server to start. A start that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
+	Time allowed for the NFS server to start. Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	Time allowed for the NFS server to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
+	Time allowed for the NFS server to stop. Range: 1s to 1h. Default: 1m.
 
 # FENCING AND SPLIT BRAIN PROTECTION
 
@@ -156,26 +143,21 @@ Without either, an operator must verify that, and run *haven confirm-off*.
 
 ## SCSI reservations
 
-With *guard = reservation*, haven uses SCSI-3 persistent reservations, so that the disk accepts writes only from the active node. A failover
-therefore does not have to wait for confirmation that the unresponsive node is powered off. A machine that hangs and later resumes cannot
-write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "protected by a
-SCSI reservation".
+With *guard = reservation*, the disk accepts writes only from the active node, by a SCSI-3 persistent reservation. A failover then need not
+wait for confirmation that the other node is off. Fibre Channel, SAS and iSCSI arrays can provide these reservations.
 
-- A two-node cluster needs a strong arbiter. With *arbiter ping* or *arbiter none*, the nodes would keep taking the reservation from each
-  other, so haven behaves as with *guard = cluster*.
+- A two-node cluster needs a strong arbiter. With a weak one, haven behaves as with *guard = cluster*.
 - A reservation covers a whole disk, so the group needs a disk of its own. Several file systems of the group can be on its logical volumes;
   the disk stays reserved until the last is unmounted.
 - A multipath device is reserved over all its paths, including paths that appear later.
-- All of the group's data must be on file systems with *guard = reservation*. With any other file system, or a volume that an agent
-  activates, a failover still waits for confirmation that the node is off.
+- All of the group's data must be on such file systems. Otherwise a failover still waits for the confirmation.
 - A node that loses its reservation stops the group immediately.
 - The reservation also blocks writes from a machine on which someone has mounted the disk manually.
-- If the group stops while an unresponsive node might have the disk mounted, the disk stays reserved until that node has rejoined or you
-  have run *haven confirm-off*. The node that next starts the group takes over the reservation.
+- If the group stops while an unresponsive node might have the disk mounted, the disk stays reserved until that node has rejoined, is
+  confirmed to be off, or the group starts again.
 - Change *guard* only while the group is stopped, and all nodes run a release that supports the new value.
 
-haven never preempts the reservation of a machine outside the cluster. If such a machine has reserved the disk, the file system fails to
-start, and the error shows that machine's reservation key.
+haven never preempts the reservation of a machine outside the cluster. The start fails instead, and the error shows that machine's key.
 
 ## Disk heartbeat
 
@@ -188,14 +170,12 @@ stays mounted, and an event reports it as degraded.
 
 ## Multiple mount protection in ext4
 
-An ext4 file system can also protect itself against manual mounts and against machines outside the cluster. To enable multiple mount
-protection (MMP), run this command while the file system is unmounted:
+Multiple mount protection (MMP) guards against manual mounts and machines outside the cluster. Enable it while the file system is unmounted:
 
 	tune2fs -O mmp -E mmp_update_interval=1 _DEVICE_
 
 Before mounting, haven watches the MMP block for two seconds, and refuses a disk that another machine has mounted. If the last writer is
-confirmed to be off, haven resets the block, so that the kernel skips its own check, which takes ten times as long. *haven status* shows
-whether a file system is protected by MMP, a reservation or a disk heartbeat.
+confirmed to be off, haven resets the block, so that the kernel skips its own, slower check.
 
 # NESTED MOUNT POINTS
 
@@ -218,16 +198,13 @@ mount.
 
 ## Logical volumes
 
-If *device* has the form /dev/GROUP/NAME, the logical volume is active only on the node that runs the group. haven activates the volume
-before mounting it, using the LVM metadata that is on the disk at that time, and deactivates the volume after unmounting it. If *device*
-refers to a logical volume by any other path, haven does not activate the volume, so the volume must already be active. Prevent LVM from
-activating the volume on every machine at boot:
+If *device* has the form /dev/GROUP/NAME, haven activates the logical volume, with the metadata that is then on the disk, only while it is
+mounted. A volume with any other path must already be active. Prevent LVM from activating the volume on every machine at boot:
 
 	vgchange --setautoactivation n _GROUP_
 
-If the volume group has a system ID (see *lvmsystemid*(7)), LVM itself allows only one machine to use the volume group. To use this
-protection, set *system_id_source = "uname"* in the *global* section of _/etc/lvm/lvm.conf_ on all nodes, and run *vgchange --systemid*
-_NODE_ _GROUP_ once. When the haven group moves, haven changes the system ID to that of the new node.
+With a system ID (*lvmsystemid*(7)), LVM itself allows only one machine to use the volume group, and haven changes the ID when the group
+moves. Set *system_id_source = "uname"* in _/etc/lvm/lvm.conf_ on all nodes, and run *vgchange --systemid* _NODE_ _GROUP_ once.
 
 All volumes of a volume group must belong to the same haven group. If LVM uses a devices file, as on Red Hat systems, add the disk to that
 file on every node with *lvmdevices --adddev* _DISK_.
@@ -235,54 +212,45 @@ file on every node with *lvmdevices --adddev* _DISK_.
 ## LUKS encryption
 
 haven keeps an encrypted device unlocked, as /dev/mapper/haven-..., for as long as its file system is mounted. Every node needs the package
-_cryptsetup-bin_.
+_cryptsetup-bin_. No entry in _/etc/crypttab_ is needed; an unused device that such an entry has unlocked is locked and unlocked again.
 
-The device needs no entry in _/etc/crypttab_. If such an entry has unlocked the device and it is not in use, haven locks it, unlocks it
-under its own name, and logs an event.
+A standby node tests a key that is a regular file, without unlocking the device, after each boot and each change of the file or the LUKS
+header. The test needs as much time and memory as unlocking, so only one runs at a time. If cryptsetup fails for another reason than a wrong
+key, the test is repeated every minute.
 
-A standby node tests its key file without unlocking the device, once after each boot and after each change of the file or the LUKS header.
-If the key is wrong, *haven health* lists the problem *filesystem-key-unusable*. A standby node does not test the key if the device is a
-logical volume or a DRBD device, or if the key comes from *key-command*. *haven status* shows such a key as "not verified".
-
-A node runs *key-command* only when it takes over the group and has to unlock the device. If you use a key server, that server must
-therefore remain reachable when the active node fails. Unlocking the device adds a second or two to a failover, because LUKS is designed to
-process a passphrase slowly.
+*key-command* runs only when a node takes over, so a key server must remain reachable when the active node fails. Unlocking adds a second or
+two to a failover.
 
 # ERRORS AND UNMOUNTING
 
 ## File system errors
 
-haven never mounts a file system read-only. If the kernel makes a file system read-only or shuts it down after an error, haven treats the
-file system as failed.
+haven never mounts a file system read-only, and treats one as failed that the kernel has made read-only or shut down.
 
-If the kernel keeps an ext4 file system writable despite errors, *haven events* reports the errors, and haven repairs them before the next
-mount. A file system that is marked as needing a check is checked with _e2fsck -p_ before it is mounted. *haven status* shows the progress.
-If the check cannot repair the file system, the group moves to another node or waits for an operator.
+Errors in an ext4 file system that stays writable are reported. A file system that is marked as needing a check gets _e2fsck -p_ before the
+next mount. If the check cannot repair the file system, the group moves to another node or waits for an operator.
 
 ## Busy file systems
 
 Before haven unmounts a file system, it removes whatever keeps the file system busy, and reports each step in *haven events*:
 
-- Mounts below the mount point, such as a tmpfs or the /proc of a chroot, are unmounted. If such a mount is a bind mount, its source stays
-  mounted. haven does not restore these mounts later.
-- Processes that use the file system or a mount below it get SIGTERM, and then SIGKILL five seconds later. A process uses a file system if
-  it has a file open or mapped there, has its working or root directory there, or has bound a Unix socket there. This includes processes
-  that still use the file system after a lazy unmount (*umount -l*). Other processes are not affected.
-- Loop devices that are backed by a file on the file system are detached, wherever they are mounted. Before it detaches a loop device, haven
-  unmounts the device and terminates the processes that use it.
+- Mounts below the mount point are unmounted, and not restored later. The source of a bind mount stays mounted.
+- Processes that have an open or mapped file, a working or root directory, or a Unix socket there get SIGTERM, and SIGKILL five seconds
+  later. This applies even after *umount -l*.
+- Loop devices whose file is on the file system are unmounted and detached, after their users have been terminated.
 - The file system is also unmounted in containers and services that have their own mount namespace.
 
 haven does not remove swap files, exports of the kernel's NFS server, sockets that systemd holds, loop devices whose file is on another file
 system, or mapped devices on top of a loop device. If another group manages a mount below the mount point, haven waits ten seconds for that
 group to unmount it, and the stop then fails.
 
-If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
+A file system that remains busy blocks the group, and *haven status* shows what is using it.
 
 ## Manual mounts
 
 *haven events* and *haven status* report a manual mount on a node that does not run the group. haven removes it only when havend starts or
-maintenance ends. While the mount is writable, no other node mounts the file system or starts the resources after it, because two writers
-would destroy the file system. A node that is already running those resources can still restart them.
+maintenance ends. While the mount is writable, no other node mounts the file system or starts the resources after it, except to restart
+those that it already runs.
 
 # EXAMPLES
 
