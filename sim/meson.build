@@ -69,6 +69,8 @@ schedules = {
   'handback-reload': ['--seeds', '20487:20487', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
   # Automatic tuning shortens the release margin from 100 ms to 8 ms between two releases by the supervisor.
   'shrinking-margin': ['--seeds', '78476:78476', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
+  # A new leader inherits a failover that is not committed, while the group is frozen on the former owner (rule 1).
+  'inherited-freeze': ['--seeds', '77003542:77003542', '--bound', '--arbiter', 'all'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 # Disturbances that rarely occur in random schedules, and that must not restart a group or outlast the bound.

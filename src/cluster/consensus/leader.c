@@ -193,7 +193,7 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
  * If such a failover is not known to be committed, it may be the decision of a leader that had already been
  * replaced. That leader's successor may have renewed the old owner's lease. This leader therefore does not
  * commit the failover until the leases of earlier leaders have expired, or until the old owner reports that
- * it has stopped the group. */
+ * it has stopped or frozen the group. */
 static bool has_inherited_failover(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
@@ -203,8 +203,9 @@ static bool has_inherited_failover(const struct cluster *c)
                 int g = cluster_group_index(c, a->group);
                 for (uint8_t j = 0; j < a->unconfirmed_count; j++) {
                         const struct unconfirmed_stop *unconfirmed = &a->unconfirmed[j];
-                        if (g < 0 || !peer_has_released(c, unconfirmed->node, (uint8_t)g, unconfirmed->boot,
-                                                        unconfirmed->epoch))
+                        if (g < 0 || !(peer_has_released(c, unconfirmed->node, (uint8_t)g, unconfirmed->boot,
+                                                         unconfirmed->epoch) ||
+                                       freeze_former_owner_stays_frozen(c, (uint8_t)g, unconfirmed)))
                                 return true;
                 }
         }

@@ -91,6 +91,10 @@ struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t
 bool freeze_owner_has_yielded(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns whether the source of a move has frozen the group and cannot resume it, so the target may start. */
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a);
+/* Returns whether a former owner has the group frozen, and knows from this leader's newest version that it
+ * must not resume the group. */
+bool freeze_former_owner_stays_frozen(const struct cluster *c, uint8_t g,
+                                      const struct unconfirmed_stop *former);
 /* Returns whether the leader cannot decide yet whether to return the group to the node `frozen`, where it is
  * frozen. This is the case if the new owner is online but has not reported since the latest change of the
  * replicated state. */

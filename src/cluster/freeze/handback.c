@@ -34,6 +34,18 @@ bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct as
                cluster_group_report(c, a->from, g).freeze == FREEZE_DONE;
 }
 
+bool freeze_former_owner_stays_frozen(const struct cluster *c, uint8_t g,
+                                      const struct unconfirmed_stop *former)
+{
+        /* A node resumes a group only if its newest version assigns the group to it (rule 41). */
+        bool knows = is_self(c, former->node) ||
+                     (peer_is_online(c, former->node) &&
+                      version_equal(c->peer[former->node].status.newest, c->state.document.version));
+
+        return knows && freeze_allows_handback(c, g) && peer_holds_epoch(c, former->node, g, former->epoch) &&
+               cluster_group_report(c, former->node, g).freeze == FREEZE_DONE;
+}
+
 bool freeze_handback_is_unconfirmed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (!freeze_is_handback(a))
