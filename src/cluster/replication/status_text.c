@@ -139,6 +139,16 @@ static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t
         return CODE_DATA_CHOICE_REQUIRED;
 }
 
+/* Returns the node's eligibility, but a fault of its data in preference to a failure record. Neither a retry nor
+ * `haven clear` helps a node that may not be promoted. */
+static enum eligibility data_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                         uint8_t node)
+{
+        enum eligibility p = eligibility_of_node(c, g, node);
+
+        return p == ELIGIBILITY_FAILED ? replication_eligibility(c, g, a, node) : p;
+}
+
 /* Explains the case in which an online replica has all acknowledged writes, but only an operator may promote
  * it (replication rule K10). Returns false if there is no such replica. */
 static bool explain_manual_promotion(const struct cluster *c, uint8_t g, const struct assignment *a,
@@ -146,7 +156,7 @@ static bool explain_manual_promotion(const struct cluster *c, uint8_t g, const s
 {
         for (uint64_t left = a->sync_set; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                if (eligibility_of_node(c, g, node) != ELIGIBILITY_NEVER_PROMOTED ||
+                if (data_eligibility(c, g, a, node) != ELIGIBILITY_NEVER_PROMOTED ||
                     replication_node_report(c, node, g).state != REPLICA_DATA_MARKED)
                         continue;
                 append_formatted(
@@ -184,7 +194,7 @@ bool replication_explain_if_blocked(const struct cluster *c, uint8_t g, const st
                 return true;
         }
         for (uint64_t left = a->sync_set; left; left &= left - 1) {
-                enum eligibility p = eligibility_of_node(c, g, (uint8_t)__builtin_ctzll(left));
+                enum eligibility p = data_eligibility(c, g, a, (uint8_t)__builtin_ctzll(left));
                 if (p != ELIGIBILITY_OFFLINE && p != ELIGIBILITY_OUT_OF_SYNC && p != ELIGIBILITY_NO_VOTE &&
                     p != ELIGIBILITY_NEVER_PROMOTED)
                         return false; /* A node with up-to-date data is ineligible for another reason. */
