@@ -147,9 +147,9 @@ and stop in reverse order.
 
 *instances* = _NUMBER_
 	With *everywhere = yes*, runs the group on only this many of its nodes. If an instance is lost, the first eligible node in the *nodes*
-	list that has no instance starts a new one; this requires a quorum. An instance does not fail back. A node without a quorum keeps its
-	instance, so a partition can exceed the number. The group's *load* is reserved on all of its nodes. Other groups cannot name this group
-	in *with*. Range: 1 to 16. Default: all nodes.
+	list that has no instance starts a new one; this requires a quorum. An instance does not fail back, but it leaves a node that is degraded
+	or lacks its network for a better one. A node without a quorum keeps its instance, so a partition can exceed the number. The group's
+	*load* is reserved on all of its nodes. Other groups cannot name this group in *with*. Range: 1 to 16. Default: all nodes.
 
 *notify* = _COMMAND_
 	Command that each node of the group runs as root, without waiting, when its own state for the group changes. As in keepalived, four

@@ -1,10 +1,11 @@
 /* The setting `instances`: a group with `everywhere = yes` runs on only some of its nodes.
  *
- * Each node decides for itself, from what the other nodes report. Running instances stay where they are, and
+ * Each node decides for itself, from what the other nodes report. Instances stay on healthy nodes, and
  * a missing one starts on the first idle node of the group's list. Nothing in such a group is exclusive, so a
  * surplus instance on a node without a quorum is no safety problem. */
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
+#include "cluster/placement/retry.h"
 
 static bool is_running_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
@@ -22,15 +23,25 @@ static int eligibility_rank(const struct cluster *c, uint8_t g, uint8_t node)
 }
 
 /* Returns whether this node keeps its instance. If two nodes have started one at the same time, the later
- * node in the list stops it again. */
+ * node in the list stops it again. A node that is degraded or not ready leaves its instance to a better one. */
 static bool should_keep_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        uint8_t before = 0;
+        int own = eligibility_rank(c, g, c->settings->self);
+        bool yields = retry_is_enabled(c, g) && cluster_has_lease(c, c->now), earlier = true;
+        uint8_t ahead = 0;
 
-        for (uint8_t i = 0; i < group->node_count && !is_self(c, group->node[i]); i++)
-                before += is_running_on(c, g, group->node[i]) && eligibility_rank(c, g, group->node[i]) < 2;
-        return before < group->instances;
+        for (uint8_t i = 0; i < group->node_count; i++) {
+                uint8_t node = group->node[i];
+                int rank = eligibility_rank(c, g, node);
+                if (is_self(c, node))
+                        earlier = false;
+                else if (yields && rank != own)
+                        ahead += rank < own;
+                else
+                        ahead += earlier && rank < 2 && is_running_on(c, g, node);
+        }
+        return ahead < group->instances;
 }
 
 /* Returns whether this node starts an instance. It does so if fewer than `instances` other nodes have one or

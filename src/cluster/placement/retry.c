@@ -86,8 +86,12 @@ bool retry_needs_failed_instances(const struct cluster *c, uint8_t g)
          * probably had the same cause. */
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
-                better += eligibility_of_node(c, g, node) == ELIGIBILITY_OK &&
-                          (group->instances ? !retry_has_not_recovered(c, g, node) : !has_record(a, node));
+                enum eligibility p = eligibility_of_node(c, g, node);
+                if (group->instances)
+                        better += (p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED) &&
+                                  !retry_has_not_recovered(c, g, node);
+                else
+                        better += p == ELIGIBILITY_OK && !has_record(a, node);
         }
         return group->instances ? better < group->instances : better == 0 || has_unplaced_dependent(c, g);
 }
