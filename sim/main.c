@@ -47,6 +47,7 @@ static const char help_text[] =
         "  --replicas       like --copies, but the last node is asynchronous or never promoted,\n"
         "                   and strict mode may be enabled\n"
         "  --recovery       make groups fail on all nodes at once, and never clear their failures\n"
+        "  --availability   like --recovery, but inject only failures of the groups (much faster)\n"
         "  --dependents     make a group restart with another, or run on a limited number of nodes\n"
         "  --migration      like --data, but group0 is a virtual machine that uses live migration\n"
         "  --maintenance    also put individual groups and nodes in maintenance\n"
@@ -238,31 +239,19 @@ static bool parse_arbiter(const char *text, struct schedule_options *s)
 static int parse_options(int argc, char **argv, struct options *o)
 {
         static const struct option longs[] = {
-                {"seeds", required_argument, NULL, 's'},
-                {"forever", no_argument, NULL, 'f'},
-                {"nodes", required_argument, NULL, 'n'},
-                {"arbiter", required_argument, NULL, 'a'},
-                {"data", no_argument, NULL, 'd'},
-                {"copies", no_argument, NULL, 'C'},
-                {"replicas", no_argument, NULL, 'P'},
-                {"dependents", no_argument, NULL, 'D'},
-                {"recovery", no_argument, NULL, 'Y'},
-                {"migration", no_argument, NULL, 'G'},
-                {"maintenance", no_argument, NULL, 'M'},
-                {"detach", no_argument, NULL, 'T'},
-                {"freeze", no_argument, NULL, 'Z'},
-                {"bound", no_argument, NULL, 'B'},
-                {"quiet", no_argument, NULL, 'q'},
-                {"jobs", required_argument, NULL, 'j'},
-                {"stop", no_argument, NULL, 'S'},
-                {"trace", no_argument, NULL, 't'},
-                {"scenario", required_argument, NULL, 'c'},
-                {"list", no_argument, NULL, 'l'},
-                {"every", required_argument, NULL, 'e'},
-                {"jitter", no_argument, NULL, 'J'},
-                {"fixed", no_argument, NULL, 'F'},
-                {"help", no_argument, NULL, 'h'},
-                {NULL, 0, NULL, 0},
+                {"seeds", required_argument, NULL, 's'}, {"forever", no_argument, NULL, 'f'},
+                {"nodes", required_argument, NULL, 'n'}, {"arbiter", required_argument, NULL, 'a'},
+                {"data", no_argument, NULL, 'd'},        {"copies", no_argument, NULL, 'C'},
+                {"replicas", no_argument, NULL, 'P'},    {"dependents", no_argument, NULL, 'D'},
+                {"recovery", no_argument, NULL, 'Y'},    {"availability", no_argument, NULL, 'V'},
+                {"migration", no_argument, NULL, 'G'},   {"maintenance", no_argument, NULL, 'M'},
+                {"detach", no_argument, NULL, 'T'},      {"freeze", no_argument, NULL, 'Z'},
+                {"bound", no_argument, NULL, 'B'},       {"quiet", no_argument, NULL, 'q'},
+                {"jobs", required_argument, NULL, 'j'},  {"stop", no_argument, NULL, 'S'},
+                {"trace", no_argument, NULL, 't'},       {"scenario", required_argument, NULL, 'c'},
+                {"list", no_argument, NULL, 'l'},        {"every", required_argument, NULL, 'e'},
+                {"jitter", no_argument, NULL, 'J'},      {"fixed", no_argument, NULL, 'F'},
+                {"help", no_argument, NULL, 'h'},        {NULL, 0, NULL, 0},
         };
         bool good = true, forever = false, seeds = false;
         int opt;
@@ -277,7 +266,8 @@ static int parse_options(int argc, char **argv, struct options *o)
                 case 'C': o->schedule.copies = true; break;
                 case 'G': o->schedule.migration = o->schedule.data = true; break;
                 case 'T': o->schedule.detach = true; break;
-                case 'B': o->schedule.freeze = o->schedule.bound_only = true; break;
+                case 'B': o->schedule.freeze = o->schedule.trial_only = true; break;
+                case 'V': o->schedule.recovery = o->schedule.trial_only = true; break;
                 case 'Z': o->schedule.freeze = true; break;
                 case 'M': o->schedule.maintenance = true; break;
                 case 'Y': o->schedule.recovery = true; break;

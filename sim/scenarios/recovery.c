@@ -1,6 +1,8 @@
 /* Scenarios in which a group fails on all of its nodes, and must return without a command. */
 #include "scenarios/scenario.h"
 
+#include <string.h>
+
 enum { ALPHA, BETA, GAMMA };
 
 /* The longest delay between two attempts on one node, and the time for a start. */
@@ -139,6 +141,50 @@ static void test_limited_instances_return(struct scenario_context *s)
                         "%d instances run, after %u more starts", running, world_start_count(s->w, 2));
 }
 
+/* The only instance of group2 begins on gamma. */
+static void test_instance_leaves_unfit_node(struct scenario_context *s)
+{
+        (s->seed % 2 ? world_set_prerequisite_missing : world_set_degraded)(s->w, GAMMA, 2, true);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, world_node_serves_group(s->w, ALPHA, 2) && !world_node_runs_group(s->w, GAMMA, 2),
+                        "the instance has not moved to alpha");
+}
+
+/* The only up-to-date copy is replaced by a backup, on a node that has a failure record. */
+static void test_lost_data_is_not_called_a_failure(struct scenario_context *s)
+{
+        char text[CLUSTER_TEXT_SIZE];
+
+        world_back_up_data(s->w, ALPHA);
+        world_cut_replication(s->w, ALPHA, BETA, true);
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
+        scenario_run_for(s, span_s(3));
+        fail_everywhere(s, 0, span_s(3));
+        world_power_off(s->w, ALPHA);
+        world_restore_data(s->w, ALPHA, false);
+        set_starts_failing(s, 0);
+        world_power_on(s->w, ALPHA);
+        scenario_run_for(s, RECOVERY_TIME);
+        enum group_state state = cluster_group_state(world_node_cluster(s->w, world_leader(s->w)), 0,
+                                                     (instant){INT64_MAX / 2}, text, sizeof(text));
+        scenario_expect(s, state == GROUP_BLOCKED && strstr(text, "--accept-loss"),
+                        "unexpected status of group0: %s", text);
+}
+
+/* The frozen service keeps a lock, without which no other node can start the group. */
+static void test_frozen_group_releases_lock(struct scenario_context *s)
+{
+        set_starts_failing(s, 1U << BETA | 1U << GAMMA);
+        world_set_prerequisite_missing(s->w, ALPHA, 0, true);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, world_is_frozen(s->w, ALPHA, 0), "group0 is not frozen");
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, !world_is_frozen(s->w, ALPHA, 0), "group0 is still frozen");
+        set_starts_failing(s, 0);
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect_other_holder(s, 0, ALPHA);
+}
+
 /* group1 depends on group0, and fails wherever it runs. */
 static void test_dependent_fails_everywhere(struct scenario_context *s)
 {
@@ -182,6 +228,14 @@ const struct scenario scenarios_recovery[] = {
          RECOVERY_CONFIG(.groups = 3, .everywhere = true), test_all_instances_return},
         {"retry-instances", "a group with 'instances' returns with that number of instances",
          RECOVERY_CONFIG(.groups = 3, .everywhere = true, .instances = 2), test_limited_instances_return},
+        {"instance-leaves-unfit-node",
+         "an instance moves from a degraded or disconnected node to a healthy one",
+         RECOVERY_CONFIG(.groups = 3, .everywhere = true, .instances = 1), test_instance_leaves_unfit_node},
+        {"retry-hides-no-data-loss", "a failed database without an up-to-date copy is reported as blocked",
+         RECOVERY_CONFIG(.replicated = 1), test_lost_data_is_not_called_a_failure},
+        {"retry-after-frozen-owner", "a frozen group stops if its successor cannot start",
+         RECOVERY_CONFIG(.freeze_timeout = {45000000}, .start_min = {1500000}),
+         test_frozen_group_releases_lock},
         {"retry-dependent", "a dependent group that fails everywhere does not stop the group that it follows",
          RECOVERY_CONFIG(.constraints = CONSTRAINT_SAME_NODE), test_dependent_fails_everywhere},
         {0}};

@@ -540,13 +540,15 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
         s.w = world_new(&s.c);
         if (o->freeze)
                 schedule_check_outage_bound(&s);
+        if (o->recovery)
+                schedule_check_availability(&s);
         world_run_until_settled(s.w, span_s(20));
         if (o->quiet) {
                 world_run(s.w, span_s(3600));
         } else if (o->jitter) {
                 world_run(s.w, span_s(2)); /* waits for failbacks */
                 schedule_replay_jitter(&s, span_s(600));
-        } else if (!o->bound_only) {
+        } else if (!o->trial_only) {
                 if (s.c.tuning_round.us)
                         world_run(s.w, span_s(5)); /* lets the tuning reach the shortest timeout */
                 run_fault_phase(&s);

@@ -5,6 +5,7 @@
  * A schedule has these phases:
  *
  *  0. With `freeze`, one disturbance hits the healthy cluster, and the resulting outage is checked (outage_bound.c).
+ *     With `recovery`, the groups themselves fail, and must serve whenever a node can run them (availability.c).
  *  1. Many faults occur together. Throughout, no group may have two owners (invariant I1), no term may have two leaders
  *     (I3), and no node may send too many messages.
  *  2. The surviving nodes must recover alone, and then all nodes must recover after a repair (I2).
@@ -20,13 +21,12 @@ struct schedule_options {
         bool every_arbiter;                  /* the seed chooses the arbiter */
         bool data;                           /* the groups have exclusive data */
         bool copies;                         /* group0 has replicated data wherever that is possible */
-        bool replicas;   /* include asynchronous replicas, never-promoted replicas and strict mode */
-        bool recovery;   /* groups fail on all nodes at once, and must return without `haven clear` */
-        bool dependents; /* include the settings `restart-with` or `instances` */
-        bool migration;  /* group0 is migrated live frequently */
-        bool detach;     /* operators detach nodes */
-        /* With `freeze`: only check the outage that one disturbance causes, and inject no other faults. */
-        bool bound_only;
+        bool replicas;    /* include asynchronous replicas, never-promoted replicas and strict mode */
+        bool recovery;    /* groups fail on all nodes at once, and must return without `haven clear` */
+        bool dependents;  /* include the settings `restart-with` or `instances` */
+        bool migration;   /* group0 is migrated live frequently */
+        bool detach;      /* operators detach nodes */
+        bool trial_only;  /* with `freeze` or `recovery`: run only phase 0 */
         bool freeze;      /* groups are frozen when the lease ends, and short disturbances are frequent */
         bool maintenance; /* operators put single groups and nodes in maintenance */
         bool jitter;      /* no faults, but recorded scheduling delays (jitter_traces.h) */

@@ -46,3 +46,6 @@ void schedule_inject_disturbance(struct schedule *s);
 /* Injects one short fault into a healthy cluster. Checks that group0 is not restarted, and that its outage
  * exceeds the fault by at most DISTURBANCE_OUTAGE_MARGIN. */
 void schedule_check_short_disturbance(struct schedule *s);
+/* Injects failures of starts, checks, interfaces and providers into a healthy cluster, and checks that each
+ * group serves whenever a node can run it. */
+void schedule_check_availability(struct schedule *s);

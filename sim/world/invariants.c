@@ -102,14 +102,19 @@ static int64_t time_held_without_lease(const struct world *w, const struct machi
         return from < until ? until - from : 0;
 }
 
+bool world_node_serves_group(const struct world *w, uint8_t node, uint8_t g)
+{
+        const struct machine *m = &w->machine[node];
+
+        return holds_group(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
+               !m->not_ready[g] && !m->hidden;
+}
+
 static bool is_group_serving_clients(const struct world *w, uint8_t g)
 {
-        for (uint8_t i = 0; i < w->config.nodes; i++) {
-                const struct machine *m = &w->machine[i];
-                if (holds_group(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
-                    !m->not_ready[g] && !m->hidden)
+        for (uint8_t i = 0; i < w->config.nodes; i++)
+                if (world_node_serves_group(w, i, g))
                         return true;
-        }
         return false;
 }
 

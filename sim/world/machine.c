@@ -371,7 +371,8 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         span longest = span_sub(w->config.start_max, w->config.freeze_timeout.us ? h->warm_time : SPAN_ZERO);
         span took = span_add(world_random_span(w, span_us(100), span_max(longest, span_us(100))),
                              m->faults.start_delay);
-        bool fails = world_random_bool(w, w->config.start_fails + m->faults.start_fails);
+        bool fails = world_random_bool(w, w->config.start_fails + m->faults.start_fails) ||
+                     m->faults.broken_groups >> a->group & 1;
 
         if (a->probe && w->detects_conflicts && is_held_by_other_node(w, m, a->group)) {
                 schedule_group_result(w, m, a->group, span_ms(60), CLUSTER_EV_ADDRESS_CONFLICT);

@@ -199,6 +199,7 @@ struct service_faults {
         /* Probabilities that a start or a stop fails on this node. `start_fails` is added to
          * world_config.start_fails. */
         double start_fails, stop_fails;
+        uint8_t broken_groups;                    /* bit g: every start of group g fails */
         span start_delay, stop_delay;             /* additional duration, to simulate an action that hangs */
         span connect_delay;                       /* migrate_to takes this much longer to reach the target */
         enum cluster_action_type migration_fails; /* a migration step that always fails; 0: none */
@@ -329,6 +330,8 @@ struct version world_arbiter_stored_version(const struct world *w);
  * If there are several holders, returns the one with the lowest index. */
 uint8_t world_group_holder(const struct world *w, uint8_t group);
 bool world_node_runs_group(const struct world *w, uint8_t node, uint8_t group);
+/* Returns whether the node has finished starting the group, and clients can reach it there. */
+bool world_node_serves_group(const struct world *w, uint8_t node, uint8_t group);
 /* Returns whether the group runs everywhere according to the configuration of every running node. */
 bool world_is_everywhere_group(const struct world *w, uint8_t group);
 uint8_t world_leader(const struct world *w); /* the first running leader with a lease, or NODE_NONE */

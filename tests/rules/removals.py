@@ -27,6 +27,7 @@ K = "src/cluster/replication/replication.c"
 KG = "src/cluster/replication/sync_set.c"
 KE = "sim/world/database.c"
 LO = "src/cluster/groups/lock.c"
+MP = "src/cluster/replication/mirror_placement.c"
 MI = "src/cluster/groups/migration.c"
 P = "src/cluster/freeze/park.c"
 
@@ -34,6 +35,7 @@ RANDOM = "random --arbiter all"
 DATA = "random --arbiter all --data"
 TRIO = "random --nodes 3"
 COPIES = "random --copies --nodes 3"
+AVAILABILITY = "random --availability --dependents --arbiter all --nodes 2:4"
 
 REMOVALS = [
     ("late taking: nothing is waited for", 1, E,
@@ -551,6 +553,31 @@ REMOVALS = [
      "r->outdated = UINT64_MAX;", "r->outdated = 0;", "retry-changed-definition"),
     ("retry: a failed dependent stops its main group", "V4", "src/cluster/placement/placement.c",
      "if (!(groups & q->retried))", "if (true)", "retry-dependent"),
+    ("retry: a frozen group keeps its locks", "V5", "src/cluster/freeze/freeze.c",
+     "if (may_obstruct_successor(c, g))", "if (false)", "retry-after-frozen-owner"),
+    ("availability: a failure record excludes its node", "V1", "src/cluster/placement/eligibility.c",
+     "eligibility_is_usable(p) && retry_is_due(c, g, node)", "false", AVAILABILITY),
+    ("availability: a check that fails everywhere stops the group", "V2", "src/cluster/placement/retry.c",
+     "if (!retry_is_enabled(c, g) || group->on_failure != CLUSTER_ON_FAILURE_MOVE)", "if (true)", AVAILABILITY),
+    ("availability: a changed definition keeps its failures", "V3", "src/cluster/placement/retry.c",
+     "r->outdated = UINT64_MAX;", "r->outdated = 0;", AVAILABILITY),
+    ("availability: a failed dependent stops its main group", "V4", "src/cluster/placement/placement.c",
+     "if (!(groups & q->retried))", "if (true)", AVAILABILITY),
+    ("availability: the provider's last known holder is forgotten", "V7", "src/cluster/placement/eligibility.c",
+     "c->ownership[g].provider_holder = holder;", "c->ownership[g].provider_holder = 0;", AVAILABILITY),
+    ("mirror: the failure timeout counts as lag", "V5", MP, "instant_max(m->owner_seen_at, owner->heard)", "f->now",
+     "mirror-long-failure-timeout"),
+    ("mirror: the time after the stop counts as lag", "V5", MP, "if (!epoch_equal(owner->report.stopped, m->epoch))", "",
+     "unit mirror_placement"),
+    ("mirror: nodes do not complete each other's files", "V6", MP, "needed && best &&", "false &&", "mirror-completion"),
+    ("mirror: a replica takes over whatever its lag", "M20", MP, "span_sub(lag_of(m), unconfirmed).us <= f->loss.us", "true",
+     "mirror-lagging-replica"),
+    ("mirror: a takeover ranks like a restart", "M32", MP, "missed ? 2 : 1", "0", "unit mirror_placement"),
+    ("mirror: a primary that has not written does not yield", "M32", MP, "return base.timeline &&", "return false &&",
+     "mirror-unwritten-primary-yields"),
+    ("mirror: a forked node follows the primary", "M32", "src/resource/mirror/manifest/timelines.c", "return seen != 0 &&",
+     "return false &&", "mirror-diverged"),
+    ("mirror: a former primary does not wait for its peer", "M33", MP, "unheard >= 0 &&", "false &&", "mirror-former-primary-waits"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.
