@@ -147,7 +147,7 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 	digest. Default: none.
 
 *redirect* = *stay*|*follow*
-	With *stay*, the check evaluates a redirect itself. With *follow*, it follows up to 5 redirects. Default: stay. 
+	With *stay*, the check evaluates a redirect itself. With *follow*, it follows up to 5 redirects. Default: stay.
 
 *version* = *1.1*|*2*
 	HTTP version. With *2*, the server must respond with HTTP/2, negotiated by ALPN for https and without negotiation for http.
