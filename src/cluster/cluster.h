@@ -126,7 +126,7 @@ enum cluster_event_type {
          * belong. */
         CLUSTER_EV_WARMED,
         CLUSTER_EV_SERVING, /* the group is still starting, but may already serve clients (rule 42) */
-        CLUSTER_EV_STARTED,
+        CLUSTER_EV_STARTED, /* `yes`: a resource had to be restarted, so the group was not merely resumed */
         /* The start has failed, and all resources of the group have been stopped again. */
         CLUSTER_EV_START_FAILED,
         CLUSTER_EV_ADDRESS_CONFLICT, /* not started, because another host uses the group's address; nothing runs */

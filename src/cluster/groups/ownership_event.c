@@ -154,6 +154,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
                 break;
         case CLUSTER_EV_SERVING: t->freezing.unserved = (struct epoch){0}; break;
         case CLUSTER_EV_STARTED:
+                t->freezing.resuming &= !event->yes;
                 /* An adopted group was never stopped, so do not report a start. */
                 if (t->adopted)
                         cluster_log(c, EVENT_TRACE, CODE_NONE, group_name_at(c, g),

@@ -213,7 +213,7 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
                                    false);
                 break;
         case ACTION_START:
-                core->started[a->group].adopted = false;
+                core->started[a->group].adopted = core->started[a->group].failed_in_start = false;
                 start_group(core, a);
                 break;
         case ACTION_ADOPT:
@@ -566,7 +566,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 start_group_checks(core, r->group);
                 core->started[r->group].down_alerted = false;
                 core->started[r->group].down_checks = 0;
-                post_group_event(core, r, CLUSTER_EV_STARTED, false);
+                post_group_event(core, r, CLUSTER_EV_STARTED, core->started[r->group].failed_in_start);
                 break;
         case ENGINE_START_FAILED:
         case ENGINE_ADDRESS_CONFLICT:
@@ -608,6 +608,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         case ENGINE_LOST_IN_MIGRATION: post_group_event(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
         case ENGINE_REPLICA_STATUS: core_replication_on_report(core, r->group); break;
         case ENGINE_RESOURCE_FAILED:
+                core->started[r->group].failed_in_start = true;
                 discard_inherited_check_results(core, r->group);
                 log_resource_failure(core, r);
                 report_restart_state(core, r->group);
