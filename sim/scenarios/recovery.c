@@ -85,13 +85,20 @@ static void test_last_node_keeps_crashing(struct scenario_context *s)
         scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
         scenario_issue_command(s, COMMAND_STANDBY, 0, GAMMA, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
-        for (int i = 0; i < 4; i++) {
+        for (int i = 0; i < 10; i++) {
                 world_reset_stats(s->w);
                 world_fail_group(s->w, ALPHA, 0);
                 scenario_run_for(s, span_s(3));
                 scenario_expect(s, world_nodes_that_served(s->w, 0) == 1U << ALPHA,
                                 "no restart after crash %d", i);
         }
+        world_reset_stats(s->w);
+        for (int i = 0; i < 100; i++) {
+                world_fail_group(s->w, ALPHA, 0);
+                scenario_run_for(s, span_ms(200));
+        }
+        scenario_expect(s, world_start_count(s->w, 0) <= 10, "the group was started %u times in 20 s",
+                        world_start_count(s->w, 0));
 }
 
 static void test_group_stays_down(struct scenario_context *s)
@@ -216,7 +223,7 @@ const struct scenario scenarios_recovery[] = {
          test_records_prevent_failback},
         {"retry-takes-turns", "slow failures on preferred nodes do not keep a group from a recovered node",
          RECOVERY_CONFIG(), test_nodes_take_turns},
-        {"retry-last-node", "a group that keeps crashing on the last node is started again",
+        {"retry-last-node", "a group that keeps crashing on the last node is started again after 2 s",
          RECOVERY_CONFIG(), test_last_node_keeps_crashing},
         {"retry-give-up", "with 'give-up', a group that has failed everywhere waits for 'haven clear'",
          RECOVERY_CONFIG(.gives_up = true), test_group_stays_down},

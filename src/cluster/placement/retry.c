@@ -4,8 +4,11 @@
 #define FIRST_DELAY span_ms(250)
 #define DELAY_MAX   span_s(10)
 #define DOUBLINGS   6 /* enough to reach DELAY_MAX */
+/* The limit after an attempt whose start has succeeded, which gives a delay of 2 s. A service that keeps
+ * crashing serves clients after each start, so a longer delay would only cost availability. */
+#define DOUBLINGS_AFTER_START 3
 /* How long a retry must run to remove its node's failure record. A service that keeps crashing thus stays in
- * one series of retries, with one alert and the longest delay. */
+ * one series of retries, with one alert. */
 #define RECOVERED_AFTER span_s(60)
 
 bool retry_is_enabled(const struct cluster *c, uint8_t g)
@@ -151,6 +154,9 @@ void retry_update_as_leader(struct cluster *c, uint8_t g, const struct assignmen
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 if (node >= c->settings->node_count)
                         break;
+                if (!retry_has_not_recovered(c, g, node) &&
+                    c->tracking[g].retry.doublings > DOUBLINGS_AFTER_START)
+                        c->tracking[g].retry.doublings = DOUBLINGS_AFTER_START;
                 /* The delay counts from the end of the attempt. */
                 if (is_in_progress(c, g, a, node) || cluster_group_report(c, node, g).state != OWNERSHIP_NONE)
                         restart_delay(c, g, node);
