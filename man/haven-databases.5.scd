@@ -192,6 +192,10 @@ Unless the group sets *accept-split*, haven never makes both nodes primary. If a
 of the node that runs the group, and overwrites the other node's disk with that data. DRBD has the same quorum requirement as PostgreSQL: a
 cluster with an even number of nodes needs a tiebreaker that prevents split brain.
 
+A replica that was promoted outside haven, for example with *drbdadm primary*, may have lost acknowledged writes, so haven does not promote
+it until it has been resynchronized. The replica stays disconnected until the other node has been promoted, because DRBD could otherwise
+overwrite that node's disk.
+
 If the backing disk (setting *disk*) is a logical volume, haven preserves the data on the disk that is overwritten after a split brain.
 Before anything is overwritten, haven creates an LVM snapshot of the volume. The name of the snapshot contains the date and the group's
 epoch, a number that changes each time the cluster assigns the group to a node. haven also creates a snapshot on the other node after
