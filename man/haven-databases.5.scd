@@ -277,7 +277,8 @@ therefore rewinds, overwrites or deletes its data without keeping all of it, eve
 replica that can continue to replicate does so, and keeps its data when it next needs to be resynchronized.
 
 - PostgreSQL keeps the data directory as _DATA.haven-old_, with its tablespaces and WAL (*haven-postgresql*(5)).
-- MariaDB keeps the data in _DATA/.haven_ (see *Preserved data*).
+- MariaDB keeps the data in _DATA/.haven_ (see *Preserved data*). A delayed or lagging replica also does so, together with its relay log, if
+  that log has transactions that the chosen data lacks.
 - DRBD keeps an LVM snapshot that is as large as the volume, unless *keep* is *no*.
 
 Only an operator removes these copies. A node that has no room for the copy waits, and its status names the remedies. To return to a kept

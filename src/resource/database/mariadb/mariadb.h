@@ -409,6 +409,9 @@ bool maria_clear_replication_filters(struct maria_engine *m);
 /* The relay log (replication/relay_log.c). */
 /* Returns true if the replica has applied every transaction that it is known to have received. */
 bool maria_relay_is_applied(const struct maria_engine *m);
+/* Starts a full copy if the data must be kept (keep_data.h), and the relay log has a transaction that the
+ * primary lacks. May stop replication. Returns DATA_STEP_DONE if the relay log need not be kept. */
+enum data_step_result maria_relay_keep_if_unique(struct data_context *d);
 /* Must be called before any statement that deletes the relay log. If that would lose acknowledged
  * transactions, marks the data as invalid, so that this replica is not promoted. Returns true if the log may
  * be deleted, or false with the status text set. */

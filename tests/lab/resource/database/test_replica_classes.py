@@ -276,3 +276,43 @@ def test_a_mariadb_replica_that_does_not_acknowledge_gives_way_to_another(reques
     interrupt_first()
     db.insert("alpha", "b")
     db.wait_customers(second, "a", "b")
+
+
+@pytest.mark.parametrize("restarted", [False, True])
+def test_a_delayed_mariadb_replica_keeps_the_transactions_that_an_operator_gave_up(request, lab, restarted):
+    """A restarted server knows the transactions only from its relay log."""
+    db = Database(request, lab, "mariadb", 'asynchronous = {beta}  delay = {"gamma=1h"}')
+    for name in "beta", "gamma":
+        db.wait_text(name, "replicating from alpha")
+    db.c["beta"].stop()
+    db.insert("alpha", "given up")
+    db.wait_received("gamma", "alpha")
+    db.c.power_cut("alpha")
+    if restarted:
+        db.c["gamma"].stop()
+        db.c["gamma"].start()
+    db.c["beta"].start()
+    wait_for(lambda: db.c.haven("move", GROUP, "beta", "--accept-loss", check=False).returncode == 0, 120, db.c.story, 0.5)
+    db.wait_text("gamma", "replicating from beta")
+    assert db.sql("beta", "select count(*) from customers") == "0"
+    kept = db.c.machine("gamma").run("sh", "-c", "cd /srv/data/.haven/before && ls shop && cat haven-relay.0* | tr -cd '[:print:]'",
+                                     check=False).stdout
+    assert "customers.ibd" in kept and "given up" in kept
+    assert db.c.machine("gamma").run("test", "-e", "/srv/data/.haven/before/haven.redundant", check=False).returncode == 1
+
+
+def test_a_delayed_mariadb_replica_keeps_its_delay_if_the_chosen_data_lacks_nothing(request, lab):
+    db = Database(request, lab, "mariadb", 'asynchronous = {beta}  delay = {"gamma=1h"}')
+    for name in "beta", "gamma":
+        db.wait_text(name, "replicating from alpha")
+    db.insert("alpha", "a")
+    db.wait_customers("beta", "a")
+    db.wait_received("gamma", "alpha")
+    db.c.power_cut("alpha")
+    wait_for(lambda: db.c.haven("move", GROUP, "beta", "--accept-loss", check=False).returncode == 0, 120, db.c.story, 0.5)
+    db.wait_text("gamma", "replicating from beta")
+    db.wait_received("gamma", "beta")
+    db.c["gamma"].stop()
+    db.c["gamma"].start()
+    db.wait_text("gamma", "replicating from beta")
+    assert db.sql("gamma", "select count(*) from customers") == "0"

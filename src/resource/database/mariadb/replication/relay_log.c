@@ -7,6 +7,7 @@
 #include "resource/database/mariadb/replication/binlog.h"
 
 #include "base/text.h"
+#include "resource/database/keep_data.h"
 
 #include <dirent.h>
 #include <errmsg.h>
@@ -24,7 +25,8 @@
 /* State of the search through the relay log for the first transaction that is complete and not yet
  * applied. */
 struct relay_search {
-        char file[256]; /* Relay log file of the transaction that is being examined. */
+        const char *ignored; /* A history whose transactions count as applied, or NULL. */
+        char file[256];      /* Relay log file of the transaction that is being examined. */
         /* Offset in `file` of the transaction that is being examined; 0 if all transactions so far are
          * applied. */
         uint64_t offset;
@@ -69,7 +71,9 @@ static void examine_gtid_event(struct maria_engine *m, const char *file, MYSQL_R
 
         text_copy(text, sizeof(text), at == NULL ? "" : at + strlen("GTID "));
         text[strspn(text, "0123456789-")] = '\0';
-        if (gtid_set_parse(text, &one) && one.count == 1 && is_gtid_applied(m, one.entry[0])) {
+        if (gtid_set_parse(text, &one) && one.count == 1 &&
+            (is_gtid_applied(m, one.entry[0]) ||
+             (s->ignored != NULL && gtid_history_contains(s->ignored, one.entry[0])))) {
                 if (gtid_set_ends_with(&m->state.binlog_pos, one.entry[0]))
                         gtid_set_add(&m->history.relayed, one.entry[0]);
                 return;
@@ -197,11 +201,11 @@ static void search_orphaned_relay_files(struct data_context *d, struct relay_sea
         closedir(dir);
 }
 
-static struct relay_search find_unapplied_transaction(struct data_context *d)
+static struct relay_search find_unapplied_transaction(struct data_context *d, const char *ignored)
 {
         struct maria_engine *m = maria_get_engine(d);
         char applied[GTID_TEXT_SIZE];
-        struct relay_search s = {0};
+        struct relay_search s = {.ignored = ignored};
 
         /* Read the applied position again, because the SQL thread may have advanced it since maria_inspect()
          * read it. */
@@ -308,7 +312,7 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
                 maria_execute(m, "stop slave");
         if (slave->sql_running)
                 return DATA_STEP_PENDING;
-        struct relay_search s = find_unapplied_transaction(d);
+        struct relay_search s = find_unapplied_transaction(d, NULL);
         if (s.interrupted) {
                 data_set_status(d, "cannot read the relay log: %s", m->sql_error);
                 return DATA_STEP_FAILED;
@@ -343,6 +347,49 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
         else
                 data_set_status(d, "applying the relay log");
         return failed ? DATA_STEP_FAILED : DATA_STEP_PENDING;
+}
+
+/* Returns true if the last received transactions prove that `history` has the whole relay log. A server that
+ * has just started does not know these transactions. */
+static bool is_received_in_history(const struct maria_slave_status *slave, const char *history)
+{
+        for (uint8_t i = 0; i < slave->received.count; i++)
+                if (!gtid_history_contains(history, slave->received.entry[i]))
+                        return false;
+        return slave->received.count > 0;
+}
+
+/* A relay log is useless without the tables to which it applies, so a full copy sets both aside. */
+enum data_step_result maria_relay_keep_if_unique(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        const struct maria_slave_status *slave = &m->state.slave;
+        const char *history = m->peer[d->desired.owner].is_primary ? m->primary.history : NULL;
+
+        if (!data_must_be_kept(d) || (!slave->configured && !m->relay_lost))
+                return DATA_STEP_DONE;
+        if (slave->io_running || slave->sql_running) {
+                if ((!slave->io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave"))
+                        return DATA_STEP_PENDING;
+                data_set_status(d, "cannot stop replication: %s", m->sql_error);
+                return DATA_STEP_FAILED;
+        }
+        if (history != NULL && is_received_in_history(slave, history))
+                return DATA_STEP_DONE;
+        struct relay_search s = find_unapplied_transaction(d, history);
+        if (s.interrupted) {
+                data_set_status(d, "cannot read the relay log: %s", m->sql_error);
+                return DATA_STEP_FAILED;
+        }
+        if (!s.found && s.read_error[0] == '\0')
+                return DATA_STEP_DONE;
+        if (history == NULL)
+                return maria_wait_for_promotion(d);
+        if (data_keep_is_undecided(d))
+                return DATA_STEP_PENDING;
+        return maria_clone_from_primary(
+                d, DATA_KEEP_REASON
+                ", and this node's relay log might have transactions that the primary lacks");
 }
 
 bool maria_relay_prepare_discard(struct data_context *d)

@@ -94,6 +94,9 @@ static enum data_step_result start_replication(struct data_context *d, const cha
              maria_is_delayed_replica(d)) &&
             !m->peer[d->desired.owner].is_primary)
                 return maria_wait_for_promotion(d);
+        enum data_step_result step = maria_relay_keep_if_unique(d);
+        if (step != DATA_STEP_DONE)
+                return step;
         if (!maria_relay_prepare_discard(d))
                 return DATA_STEP_FAILED;
         int r = maria_save_replica_role(d);
@@ -104,7 +107,7 @@ static enum data_step_result start_replication(struct data_context *d, const cha
         }
         bool stopped =
                 (!m->state.slave.io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave");
-        enum data_step_result step = stopped ? maria_history_advance_slave_position(d) : DATA_STEP_FAILED;
+        step = stopped ? maria_history_advance_slave_position(d) : DATA_STEP_FAILED;
         if (step == DATA_STEP_PENDING)
                 return maria_wait_for_promotion(d);
         if (step == DATA_STEP_DONE && (!m->relay_lost || maria_execute(m, "reset slave all")) &&
