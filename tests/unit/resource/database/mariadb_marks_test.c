@@ -1,11 +1,14 @@
 /* The markers that haven keeps in a MariaDB data directory. Later releases must read these samples, so they never change. */
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/outside_run.h"
+#include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/saved_state.h"
 
 #include "base/file.h"
 #include "base/text.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,6 +24,7 @@
 static struct maria_engine m;
 static struct data_context d = {.engine_state = &m, .settings = {.data = "/tmp/haven-marks-XXXXXX"}};
 static char statement[256];
+static bool invalidated;
 
 /* Replacements for the parts of the engine that need a server or a machine. */
 void maria_read_boot_id(char boot[static MARIA_BOOT_ID_SIZE])
@@ -53,6 +57,15 @@ bool maria_clone_needs_position(const struct data_settings *s)
 bool maria_accounts_create(struct data_context *of)
 {
         return true;
+}
+bool maria_invalidate_data(struct data_context *of)
+{
+        invalidated = true;
+        return true;
+}
+MYSQL_RES *maria_query(struct maria_engine *of, const char *format, ...)
+{
+        return NULL;
 }
 uint32_t maria_random_id(void)
 {
@@ -164,12 +177,97 @@ static void test_redundant_marker_expires_with_a_choice(void **state)
         assert_int_equal(access(".haven/before", F_OK), -1);
 }
 
+static void write_file(const char *path, const char *text)
+{
+        (void)mkdir(".haven", 0700);
+        assert_int_equal(file_replace(path, text, strlen(text), 0600), 0);
+}
+
+static void assert_file_equal(const char *path, const char *expected)
+{
+        char text[128] = "";
+
+        assert_true(file_read(path, text, sizeof(text) - 1) > 0);
+        assert_string_equal(text, expected);
+}
+
+static bool is_contained_with_record(const char *record)
+{
+        write_file(".haven/history", record);
+        invalidated = false;
+        maria_history_compare(&d);
+        return !invalidated;
+}
+
+/* The primary has the server_id 7, and has deleted the domains 2 and 3. */
+static void test_history_record(void **state)
+{
+        char replica[] = "0-7-5,2-9-4,3-9-1", primary[] = "0-7-5";
+
+        m = (struct maria_engine){.state.responsive = true,
+                                  .history.compared = replica,
+                                  .primary = {.history = primary, .server_id = 7}};
+        assert_true(is_contained_with_record("8 2-9-4,3-9-1"));
+        assert_file_equal(".haven/history", "7 2-9-4,3-9-1");
+        assert_false(is_contained_with_record("8 2-9-4"));
+
+        assert_true(gtid_set_parse(replica, &m.state.slave_pos));
+        assert_true(is_contained_with_record("7 "));
+        assert_false(is_contained_with_record("8 "));
+        m = (struct maria_engine){0};
+}
+
+static bool has_run_outside_with_record(const char *record)
+{
+        (void)unlink(".haven/outside");
+        write_file(".haven/last-run", record);
+        maria_detect_outside_run(&d);
+        return is_empty_file(".haven/outside");
+}
+
+static void test_last_run_record(void **state)
+{
+        const struct timespec times[2] = {{1700000000, 0}, {1700000000, 0}};
+        struct statx st;
+        char open[80];
+
+        write_file("aria_log_control", "");
+        assert_int_equal(utimensat(AT_FDCWD, "aria_log_control", times, 0), 0);
+        maria_detect_outside_run(&d);
+        assert_file_equal(".haven/last-run", "closed 1700000000.000000000\n");
+        assert_false(has_run_outside_with_record("closed 1700000000.000000000\n"));
+        assert_true(has_run_outside_with_record("closed 1600000000.000000000\n"));
+
+        write_file("ibtmp1", "");
+        assert_int_equal(statx(AT_FDCWD, "ibtmp1", 0, STATX_INO | STATX_BTIME, &st), 0);
+        if ((st.stx_mask & STATX_BTIME) == 0)
+                st.stx_btime = (struct statx_timestamp){0};
+        text_format(open, sizeof(open), "open %llu %lld.%09u\n", (unsigned long long)st.stx_ino,
+                    (long long)st.stx_btime.tv_sec, st.stx_btime.tv_nsec);
+        assert_false(has_run_outside_with_record(open));
+        assert_true(has_run_outside_with_record("open 131073 1700000000.000000005\n"));
+}
+
+static void test_outside_marker(void **state)
+{
+        write_file(".haven/outside", "");
+        assert_true(maria_has_run_outside(&d.settings));
+        assert_true(maria_update_recovery_id(&d));
+        assert_string_equal(statement,
+                            "create or replace table mysql.haven_recovery (unused int primary key) "
+                            "engine = innodb comment = 'outside-0000beef0000beef'");
+        assert_int_equal(access(".haven/outside", F_OK), -1);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(test_crash_markers),
                                            cmocka_unit_test(test_restored_marker),
                                            cmocka_unit_test(test_redundant_marker),
-                                           cmocka_unit_test(test_redundant_marker_expires_with_a_choice)};
+                                           cmocka_unit_test(test_redundant_marker_expires_with_a_choice),
+                                           cmocka_unit_test(test_history_record),
+                                           cmocka_unit_test(test_last_run_record),
+                                           cmocka_unit_test(test_outside_marker)};
 
         return cmocka_run_group_tests(tests, enter_directory, remove_directory);
 }

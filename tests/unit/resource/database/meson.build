@@ -25,6 +25,7 @@ if mariadb.found()
   test('data-mariadb-marks', executable('test-data-mariadb-marks', 'mariadb_marks_test.c', '../../../../src/resource/database/mariadb/replication/binlog.c',
                                         '../../../../src/resource/database/mariadb/crash_detection.c', '../../../../src/resource/database/mariadb/directory.c', '../../../../src/resource/database/mariadb/replication/gtid.c',
                                         '../../../../src/resource/database/mariadb/clone/preserve_data.c', '../../../../src/resource/database/mariadb/table_scan.c',
+                                        '../../../../src/resource/database/mariadb/outside_run.c', '../../../../src/resource/database/mariadb/replication/history.c',
                                         dependencies: [data_ipc, cmocka, mariadb.as_system()]))
   test('data-mariadb', executable('test-data-mariadb', 'mariadb_test.c', '../../../../src/resource/database/mariadb/replication/binlog.c', '../../../../src/resource/database/mariadb/replication/gtid.c',
                                   '../../../../src/resource/database/mariadb/directory.c', '../../../../src/resource/database/mariadb/table_scan.c',

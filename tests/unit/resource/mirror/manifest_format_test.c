@@ -139,6 +139,25 @@ static void the_patterns_are_read_and_written(void **state)
                             "0000000000000001");
 }
 
+/* The primary never had timeline 9. A takeover decides against this node's changes unless "strict" is set. */
+static void the_strict_flag_is_read_and_written(void **state)
+{
+        const uint64_t restart = 10, takeover = 1ULL << 32;
+        const struct timelines theirs = {.count = 2, .entries = {{5, 1}, {takeover, 1}}};
+
+        execute("INSERT INTO thing VALUES(CAST('seen' AS BLOB), x'0000000000000009');"
+                "INSERT INTO thing VALUES(CAST('strict' AS BLOB), x'0000000000000001')");
+        open_manifest();
+        m.keep_fork = true;
+        assert_true(history_keeps_fork(&m, &theirs, takeover));
+
+        execute("DELETE FROM thing WHERE " THING("strict"));
+        assert_false(history_keeps_fork(&m, &theirs, takeover));
+        assert_true(history_keeps_fork(&m, &(struct timelines){.count = 2, .entries = {{5, 1}, {restart, 1}}},
+                                       restart));
+        assert_string_equal(query("SELECT hex(value) FROM thing WHERE " THING("strict")), "0000000000000001");
+}
+
 static void the_recorded_translation_needs_no_comparison(void **state)
 {
         static const uint8_t message[] = {0, 0, 0, 0x10, 0x92, 0, 4, 'r', 'o', 'o', 't'};
@@ -183,6 +202,7 @@ int main(int argc, char **argv)
                 WITH_SAMPLE(the_indexes_of_an_earlier_release_are_replaced),
                 WITH_SAMPLE(the_state_after_a_reboot_is_read_and_written),
                 WITH_SAMPLE(the_patterns_are_read_and_written),
+                WITH_SAMPLE(the_strict_flag_is_read_and_written),
                 WITH_SAMPLE(the_recorded_translation_needs_no_comparison),
                 WITH_SAMPLE(the_directory_is_recorded_by_file_system_inode_and_birth),
         };
