@@ -1,4 +1,6 @@
 """Replicas keep deleted files, and haven mirror restore brings them back."""
+import re
+
 from lab import health, wait_for
 
 from mirror_site import PATIENCE, WWW, Site
@@ -175,9 +177,10 @@ def test_attribute_that_does_not_fit_leaves_the_kept_files_alone(cluster):
     s.sh("alpha", "rm index.html")
     assert deleted(s) == ["index.html"]
     s.sh("alpha", "echo x >../letter; setfattr -n user.resource -v %s ../letter; mv ../letter ." % ("a" * 6000))
-    s.wait_text("beta", "letter: its extended attributes are too large")
+    error = wait_for(lambda: re.search("letter: (its extended|No space).*", s.text("beta")), PATIENCE, s.texts, 0.1)[0]
     s.sh("alpha", "setfattr -x user.resource letter")
     assert deleted(s) == ["index.html"]
+    assert "its extended attributes are too large" in error
 
 
 def test_restore_leaves_out_lock_files(cluster):

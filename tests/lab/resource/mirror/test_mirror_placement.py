@@ -82,6 +82,17 @@ def diverge(s):
     s.c.power_on("beta")
 
 
+def test_outdated_node_that_boots_first_does_not_serve_its_old_files_by_default(cluster):
+    s = Site(cluster)
+    outdate_alpha(s)
+    s.c.power_on("alpha")
+    wait_for(lambda: s.group("alpha")["state"] == "started" or "beta might have newer files" in s.text("alpha"), PATIENCE, s.texts, 0.1)
+    assert s.group("alpha")["state"] != "started", "alpha serves without beta's newer file"
+    s.c.power_on("beta")
+    wait_owner(s, "beta")
+    assert "order" in s.wait_alike("beta")
+
+
 def test_former_primary_waits_for_the_node_with_newer_files(cluster):
     s = Site(cluster, settings="start-wait = 10m")
     outdate_alpha(s)
