@@ -5,7 +5,7 @@
     removals.py --check     only verifies that each text still occurs in the source
 
 Each row is built by itself and meets the test known to notice it; with --all, all of them, and random schedules. --write
-renews the table in docs/internals/mirror-rules.md. Fails when a text is no longer there, or when nobody notices a removal though
+renews the table in README.md. Fails when a text is no longer there, or when nobody notices a removal though
 somebody did."""
 import json
 import os
@@ -16,7 +16,7 @@ import sys
 import tempfile
 
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../../.."))
-PAGE = TOP + "/docs/internals/mirror-rules.md"
+PAGE = TOP + "/tests/unit/resource/mirror/README.md"
 TABLE = "| Rule | Behavior without the rule | Source file | Detected by |\n|---|---|---|---|\n"
 RANDOM = "random 1 300"
 EVERY_TEST = ["scenarios", "copies", "left", "anew", "names", "lag", "snapshot", "damage", "judge", "program", RANDOM]
