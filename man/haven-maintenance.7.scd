@@ -7,13 +7,11 @@ haven-maintenance - maintenance mode for a haven cluster, or for one of its grou
 # DESCRIPTION
 
 In maintenance mode, haven keeps monitoring but does not react to failures, so that you can work on services manually. The mode lasts until
-you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. In the commands below, _TEXT_ is a comment that appears
-in the status.
+you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. *haven status* shows it with the comment _TEXT_, and
+*haven health* lists a warning.
 
-*haven status* shows each group, node and resource that is in maintenance, and *haven health* lists it as a warning.
-
-The first use of maintenance for a group, node or resource requires that all nodes are online and run a release that supports it.
-Afterwards, the cluster cannot be downgraded to a release without this feature.
+The first use of maintenance for a group, node or resource, or of *haven detach*, requires that all nodes are online, and prevents a later
+downgrade to a release without the feature.
 
 # THE WHOLE CLUSTER
 
@@ -46,11 +44,9 @@ applies even if you turn maintenance on again:
 
 *haven maintenance group* _GROUP_ *on* [_DURATION_] [_TEXT_] | *off*
 
-haven does not start, stop, move or recover the group, even if its node fails. All other groups are managed as usual. The rules in *THE
-WHOLE CLUSTER* apply to the group in maintenance. While the group is assigned to a node, the maintenance includes
-the groups that must run with it (setting *with*). *haven move* is refused. *haven stop*, *haven start* and *haven standby* are recorded,
-and affect the group when the maintenance ends. Turning the group's maintenance off also ends the maintenance of any single resource in the
-group.
+haven does not start, stop, move or recover the group or those that run *with* it, even if its node fails. The rules above apply to these
+groups. *haven move* is refused. *haven stop*, *haven start* and *haven standby* are recorded, and affect the group when the maintenance
+ends. Ending it also ends the maintenance of a resource in the group.
 
 # ONE NODE
 
@@ -70,11 +66,9 @@ Use this form to stop or restart one resource manually. _RESOURCE_ is the name o
 *process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. Only one resource of a group can be in
 maintenance at a time.
 
-haven reports failures of the resource and of the group's health checks, but does not react to them. If another resource of the group fails,
-haven recovers it only if it is listed after the resource in maintenance, and the resource in maintenance is running. The group does not
-move back to a preferred node automatically (failback). Unlike a group that is in maintenance as a whole, the group still fails over and
-obeys *haven move*, *haven stop* and *haven standby*. In these cases, haven stops and starts the resource in maintenance together with the
-rest of the group.
+haven only reports failures of the resource and of the group's health checks. It recovers another resource only if that is listed after this
+one, and this one is running. There is no failback. The group still fails over and obeys *haven move*, *haven stop* and *haven standby*, and
+the resource then stops and starts with it.
 
 # STOPPING HAVEND WHILE RESOURCES KEEP RUNNING
 
@@ -90,19 +84,17 @@ While a node is detached:
 - The other nodes show the groups in the state *unknown*, and list the problem *node-detached*.
 - The node does not vote, and its watchdog is disarmed. *haven active* reports no active group there, and the node serves no dashboard.
 - Its virtual IPs do not expire. Nothing restores an address that is removed, for example by a restart of the network.
-- *haven apply* and *haven reload* refuse to change the resources of its groups, or to rename or remove those groups or the node. If the
-  leader nevertheless loads a file that lacks such a group, for example at a restart, all new and stopped groups are *blocked*, because one
-  might be the missing group under a new name. Add the group again and reload; until then, the node stays detached even if you start havend
-  there.
+- Its groups and the node itself cannot be changed, renamed or removed. If the leader nevertheless loads a file that lacks such a group, all
+  new and stopped groups are *blocked*, and the node stays detached, until you add the group again.
 - For *after* and *restart-with* in other groups, its groups count as started, even if the node has since failed. Its own groups are not
   restarted by *restart-with*, not even later.
 - Its instance of a group with *instances* does not count as started, and haven might start a replacement on another node.
 
 *haven detach* is refused, and names the cause, unless all of the following are true:
 
-- All nodes are online, can save their state, and run a release that supports the command. Only one node can be detached at a time.
+- All nodes are online and can save their state, and no other node is detached.
 - The other nodes have a quorum without this node.
-- The cluster does not use *arbiter fence*, with which the other node might power the detached node off to regain its quorum.
+- The cluster does not use *arbiter fence*.
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
   *realserver*, or a promotable OCF agent.
@@ -110,31 +102,23 @@ While a node is detached:
 - Fencing of this node, if configured, cuts its power. A storage or fabric device must be combined with a power device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.
 
-After the first use of *haven detach*, the cluster cannot be downgraded to a release without this feature.
-
-A small process, *haven-detached*, keeps havend's shared memory while havend is stopped. Under systemd, that process and the resources'
-processes move from havend.service to a scope unit named haven-detached-_PID_.scope. If havend cannot start, for example because of a
-configuration error, the node stays detached. If havend starts but has no quorum, the groups keep running until it has one. If
-*haven-detached* is killed, the *process* resources end, and the next havend stops the other resources before the groups start again. If the
-state directory is lost, the next havend stops all resources before the groups start again. Do not delete _/run/haven_. The Debian package
-and *make uninstall* refuse to remove haven from a detached node; an upgrade is allowed.
+Meanwhile, *haven-detached* keeps havend's shared memory; under systemd, it and the resources move to the unit haven-detached-_PID_.scope.
+Do not kill it, and do not delete _/run/haven_ or the state directory, or the groups will be restarted. If havend cannot start, the node
+stays detached. If havend starts but has no quorum, the groups keep running until it has one. haven can be upgraded on a detached node, but
+not removed.
 
 ## If a detached node fails or reboots
 
-A detached node sends no heartbeats, so the other nodes cannot detect that it has failed. Its groups therefore stay down until one of the
-following happens:
+The other nodes cannot detect that a detached node has failed, and never fence it automatically. Its groups therefore stay down until one of
+the following happens:
 
 - havend starts on the node again.
 - You run *haven fence* _NODE_. A poison pill (*agent = disk*) does not work on a detached node.
-- You power the node off and run *haven confirm-off* _NODE_. Do not run this command while the machine is on: a detached node sends no
-  heartbeats, so haven cannot verify that the node is off, and the groups would run on two nodes.
-
-haven does not fence a detached node automatically.
+- You power the node off and run *haven confirm-off* _NODE_. If the machine is still on, the groups then run on two nodes.
 
 Start havend before you shut a detached node down. Otherwise systemd terminates all resources at once instead of in the order of their
-group, and the groups do not move. If you start havend on a detached node and stop it again before it has rejoined the cluster, havend stops
-the groups. It then waits up to 5 seconds for contact with the cluster leader, so that the leader can move the groups to other nodes. If no
-leader responds, the other nodes still treat the node as detached.
+group, and the groups do not move. If you stop havend again before it has rejoined, it stops the groups and tries for 5 seconds to tell the
+leader; otherwise the node still counts as detached.
 
 # EXAMPLES
 
@@ -144,13 +128,6 @@ Upgrade nginx without causing a failover:
 haven maintenance resource web nginx on 30m "nginx upgrade"
 apt-get install nginx
 haven maintenance resource web nginx off
-```
-
-Stop havend without interrupting the services, and start it again later:
-
-```
-haven detach
-systemctl start havend
 ```
 
 # SEE ALSO
