@@ -227,6 +227,29 @@ static bool is_in_list(const char *agent, const char *const *list, size_t count)
         return false;
 }
 
+bool config_ocf_is_address(const struct config_resource *r)
+{
+        static const char *const agents[] = {"heartbeat:IPaddr",
+                                             "heartbeat:IPaddr2",
+                                             "heartbeat:IPv6addr",
+                                             "heartbeat:VIPArip",
+                                             "heartbeat:aliyun-vpc-move-ip",
+                                             "heartbeat:aws-vpc-move-ip",
+                                             "heartbeat:awseip",
+                                             "heartbeat:awsvip",
+                                             "heartbeat:azure-lb",
+                                             "heartbeat:gcp-ilb",
+                                             "heartbeat:gcp-vpc-move-ip",
+                                             "heartbeat:gcp-vpc-move-route",
+                                             "heartbeat:gcp-vpc-move-vip",
+                                             "heartbeat:ocivip",
+                                             "heartbeat:openstack-floating-ip",
+                                             "heartbeat:openstack-virtual-ip"};
+
+        return r->kind == RESOURCE_OCF && !r->ocf.promotable &&
+               is_in_list(r->ocf.agent, agents, ARRAY_SIZE(agents));
+}
+
 bool config_ocf_has_exclusive_data(const struct config_resource *r)
 {
         const char *type = find_parameter(r, "fstype=");

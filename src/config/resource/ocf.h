@@ -17,6 +17,8 @@ void config_ocf_print_parameters(const struct config_resource *r, const char *in
 int config_ocf_diff_parameters(const struct config_resource *a, const struct config_resource *b,
                                const char *who, FILE *to);
 
+/* Returns true if `r` is an OCF resource that adds a virtual IP to the node, or routes one to it. */
+bool config_ocf_is_address(const struct config_resource *r);
 /* Returns true if the OCF resource writes data that two nodes must never write at the same time. */
 bool config_ocf_has_exclusive_data(const struct config_resource *r);
 /* Returns the group's first resource that is a file system or satisfies config_ocf_has_exclusive_data(), or

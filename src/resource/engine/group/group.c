@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "config/resource/freeze.h"
+#include "config/resource/ocf.h"
 #include "resource/engine/nonlocal_bind.h"
 
 #define RESTART_BACKOFF     span_s(1) /* The delay before each restart in place except the first. */
@@ -106,6 +107,9 @@ void group_on_step_timer(void *user)
 
 bool group_stop_resource(struct resource_group *g, struct resource *r)
 {
+        /* An OCF agent does not remove its address when the lease expires, so must_stop_last() is asked again. */
+        if (r->state == RESOURCE_STOPPING && r->ops == &resource_ops_promotable)
+                group_schedule_poll(g);
         if (r->state == RESOURCE_STOPPING || defer_if_time_slice_used(g, r))
                 return false;
         bool more;
@@ -115,20 +119,26 @@ bool group_stop_resource(struct resource_group *g, struct resource *r)
         return true;
 }
 
-static bool has_promotable_resource(const struct resource_group *g)
+/* Returns true if a promotable resource from index `from` on has yet to be demoted. */
+static bool is_demotion_due(const struct resource_group *g, size_t from, bool unknown)
 {
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops == &resource_ops_promotable)
+        for (size_t i = from; i < g->count; i++)
+                if (g->resource[i]->ops == &resource_ops_promotable &&
+                    group_resource_needs_stop(g->resource[i], unknown))
                         return true;
         return false;
 }
 
-/* Returns true if `r` is an address that must be stopped after the other resources, because the group has a
- * database. While the database shuts down, its clients then get an immediate error instead of waiting for a
- * reply. The replicas of a promotable resource can also need the address to receive the last writes. If the node's lease is about to expire, the address is stopped in the normal order instead. */
-static bool must_stop_last(const struct resource_group *g, const struct resource *r, bool promotable)
+/* Returns true if `r` is an address that must stay until the group's database has stopped. While the database
+ * shuts down, its clients then get an immediate error instead of waiting for a reply. The replicas of a
+ * promotable resource can also need the address to receive the last writes. If the node's lease is about to
+ * expire, the address is stopped in the normal order instead. */
+static bool must_stop_last(const struct resource_group *g, const struct resource *r, bool demotion_due)
 {
-        return r->ops == &resource_ops_address && (promotable || g->resource[0]->ops->set_replication) &&
+        bool stays = r->ops == &resource_ops_address ? demotion_due || g->resource[0]->ops->set_replication
+                                                     : demotion_due && config_ocf_is_address(&r->config);
+
+        return stays &&
                !instant_reached(instant_add(instant_now(), LEASE_EXPIRY_MARGIN), g->context->lease_end);
 }
 
@@ -139,13 +149,13 @@ static struct resource *next_resource_to_stop(const struct resource_group *g, si
                                               bool exclusive)
 {
         struct resource *late = NULL;
-        bool promotable = has_promotable_resource(g);
+        bool demotion_due = is_demotion_due(g, from, unknown);
 
         for (size_t i = g->count; i > from; i--) {
                 struct resource *r = g->resource[i - 1];
                 if (!group_resource_needs_stop(r, unknown) || (exclusive && group_stops_after_release(g, r)))
                         continue;
-                if (!must_stop_last(g, r, promotable))
+                if (!must_stop_last(g, r, demotion_due))
                         return r;
                 late = late ? late : r;
         }
@@ -341,9 +351,12 @@ void group_on_retry_timer(void *user)
  * would not help, and other hosts would have to learn it again. */
 static struct resource *next_to_stop_for_recovery(const struct resource_group *g)
 {
+        bool demotion_due = is_demotion_due(g, g->recover_from, false);
+
         for (size_t i = g->count; i > g->recover_from; i--) {
                 struct resource *r = g->resource[i - 1];
-                bool stays = r->ops == &resource_ops_address && r->state == RESOURCE_STARTED;
+                bool stays = r->state == RESOURCE_STARTED &&
+                             (r->ops == &resource_ops_address || must_stop_last(g, r, demotion_due));
                 if (group_resource_needs_stop(r, false) && !stays)
                         return r;
         }
