@@ -60,7 +60,7 @@ void group_abandon_start_or_recovery(struct resource_group *g)
  * left. The reason must be in g->reason. */
 static void begin_recovery(struct resource_group *g, size_t from, bool permanent)
 {
-        char text[sizeof(g->reason) + 96], window[SPAN_TEXT_SIZE];
+        char text[sizeof(g->reason) + 144], window[SPAN_TEXT_SIZE];
 
         if (g->ignores_failures && g->state == GROUP_UP) {
                 text_format(text, sizeof(text), "%s; not recovering it (setting 'on-failure = ignore')",
@@ -76,8 +76,13 @@ static void begin_recovery(struct resource_group *g, size_t from, bool permanent
         g->recover_from = g->state == GROUP_UP || from < g->recover_from ? from : g->recover_from;
         group_set_state(g, GROUP_RECOVERING);
         g->recovering = true;
-        text_format(text, sizeof(text), "%s; restarting on this node (restart %zu of %d allowed in %s)",
-                    g->reason, g->restart_count, g->restart_max, span_format(g->restart_window, window));
+        /* The agent's scores decide about a replica, and some agents set them only after the stop. */
+        bool has_replicas = from < g->count && g->resource[from]->ops == &resource_ops_promotable &&
+                            g->resource[from]->state == RESOURCE_FAILED;
+        text_format(text, sizeof(text), "%s; %s (restart %zu of %d allowed in %s)", g->reason,
+                    has_replicas ? "failing over to a replica, or restarting here if none can be promoted"
+                                 : "restarting on this node",
+                    g->restart_count, g->restart_max, span_format(g->restart_window, window));
         group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
