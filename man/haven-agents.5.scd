@@ -189,9 +189,11 @@ therefore promotes an instance only after the previous primary has been demoted,
 mode, replicas are monitored but not started, stopped or demoted.
 
 The agent sets a promotion score, with the commands that are described under *PACEMAKER COMMANDS*. An instance whose score is negative or
-not set cannot become the primary. haven calls the agent's *notify* action on all nodes before and after it starts, promotes, demotes or
-stops an instance. The group's *address* resources stay until the demotion has ended, whatever their position in the group, unless the
-node's lease expires.
+not set cannot become the primary. The exception is a switchover with heartbeat:mariadb, which gives only the primary a score.
+
+haven calls the agent's *notify* action on all nodes before and after it starts, promotes, demotes or stops an instance. The group's
+addresses stay until the demotion has ended, whatever their position in the group, unless the node's lease expires. That includes the
+addresses of agents such as heartbeat:IPaddr2.
 
 In *haven.conf*, give each node the same name as its host name, because some agents connect to the nodes by name.
 
@@ -214,7 +216,7 @@ The target of a switchover is promoted even if another instance has a higher sco
   former primary.
 
 A replica that lacks the last write of a cleanly demoted primary is not promoted, even if that primary's node is in standby or shut down. To
-accept the loss, restart the replica with *haven standby* _NODE_ and *haven online* _NODE_.
+accept the loss, run *haven move* _GROUP_ _NODE_ *--accept-loss*.
 
 ## Failover
 

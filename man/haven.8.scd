@@ -165,7 +165,7 @@ at most 63 bytes.
 	the cluster has recorded the request.
 
 	*--accept-loss* continues a database with the data on _NODE_ when its latest writes are only on unreachable nodes. It is refused if an
-	available server has all writes.
+	available server has all writes. For promotable resources, see *haven-agents*(5).
 
 *switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
 	Another name for *move*.

@@ -1,5 +1,6 @@
 """Promotable agents keep their data through crashes and switchovers."""
 import os
+import re
 import shutil
 
 import pytest
@@ -20,7 +21,10 @@ needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="Redis
 PAIR = ("alpha", "beta")
 VIP = "10.77.0.150"
 HOSTS = "printf '10.77.0.1 alpha\\n10.77.0.2 beta\\n' >>/etc/hosts; rm -f /etc/resolv.conf\n"
-GROUP = "group db {\n nodes = {alpha, beta}\n failback = manual\n %%s\n address %s/24 { device = front }\n}\n" % VIP
+ADDRESS = "address %s/24 { device = front }" % VIP
+IPADDR2 = "ocf ip { agent = heartbeat:IPaddr2  ip = %s  cidr_netmask = 24  nic = front }" % VIP
+GROUP = "group db {\n nodes = {alpha, beta}\n failback = manual\n %%s\n %s\n}\n" % ADDRESS
+both_address_types = pytest.mark.parametrize("address", [ADDRESS, IPADDR2], ids=["address", "IPaddr2"])
 REDIS = "ocf it { agent = heartbeat:redis  promotable = yes  config = /var/redis.conf }"
 # Without the delay of a full copy, a replica copies a restarted server at once.
 REDIS_SETUP = HOSTS + ("install -d -o redis /var/redis; printf 'bind 0.0.0.0\\nrequirepass secret\\nmasterauth secret\\ndir /var/redis\\n"
@@ -114,21 +118,21 @@ def other(name):
 
 
 def wait_replica(c, name, agent="it", text="replicating"):
-    """Waits until the instance on that node is a replica that can be promoted."""
+    """Waits until the instance on that node is a replica that can be promoted. With text=None, any status text will do."""
     def shown():
         return resource(c[name], agent, "db")
-    wait_for(lambda: (shown()["state"], shown()["text"]) == ("follows", text), 180, lambda: str(shown()))
+    wait_for(lambda: shown()["state"] == "follows" and text in (None, shown()["text"]), 180, lambda: str(shown()))
     c.wait_status(lambda s: {"node": name, "code": "eligible"} in s["groups"][0]["eligibility"], name + " is eligible")
 
 
-def start_pair(start, settings=""):
-    c = start(GROUP % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
+def start_pair(start, settings="", address=ADDRESS):
+    c = start(GROUP.replace(ADDRESS, address) % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
               "mkdir -p /var/ocf/resource.d/lab; cat >/var/ocf/resource.d/lab/pair <<'END'\n%sEND\n"
-              "chmod -R a+rx /var/ocf\n"
+              "chmod -R a+rx /var/ocf; ln -s /usr/lib/ocf/lib /var/ocf; ln -s /usr/lib/ocf/resource.d/heartbeat /var/ocf/resource.d\n"
               "printf '[Service]\\nEnvironment=OCF_ROOT=/var/ocf\\n' >/etc/systemd/system/havend.service.d/ocf.conf\n"
               "systemctl daemon-reload" % AGENT)
     first = c.owner("db")
-    wait_replica(c, other(first), text="replication is not verified")
+    wait_replica(c, other(first), text=None)
     return c, first, other(first)
 
 
@@ -136,16 +140,31 @@ def calls(node, action):
     return [line for line in node.sh("cat /run/calls").stdout.splitlines() if line.startswith(action)]
 
 
-def test_switchover_promotes_only_the_target_and_keeps_the_address_during_the_demotion(start):
+def test_switchover_promotes_only_the_target(start):
     c, first, second = start_pair(start)
-    c.haven("move", "db", second)
+    c.haven("move", "db", second, "--no-wait")
+    wait_for(lambda: len(calls(c[first], "promote") + calls(c[second], "promote")) > 1, 60, "an instance is promoted")
+    assert len(calls(c[first], "promote")) == 1, "the demoted instance has the higher score, but is not promoted"
     c.wait_group("db", second)
-    assert calls(c[first], "demote") == ["demote 0 1"]
-    assert len(calls(c[first], "promote")) == len(calls(c[second], "promote")) == 1
+    assert len(calls(c[first], "demote")) == len(calls(c[first], "promote")) == len(calls(c[second], "promote")) == 1
 
 
-def test_expired_lease_removes_the_address_during_a_demotion(start):
-    c, first, second = start_pair(start, "stop-timeout = 10m")
+@both_address_types
+def test_address_stays_during_a_demotion(start, address):
+    c, first, second = start_pair(start, address=address)
+    c.haven("move", "db", second, "--no-wait")
+    wait_for(lambda: calls(c[first], "demote"), 60, "the demotion has begun")
+    assert calls(c[first], "demote")[0] == "demote 0 1", "the address is up during a switchover"
+    c.wait_group("db", second)
+    wait_replica(c, first, text="replication is not verified")
+    c[second].sh("kill -KILL $(cat /run/pid)")
+    c.wait_group("db", first)
+    assert calls(c[second], "demote") == ["demote 0 1"], "the address is up during the recovery from a crash"
+
+
+@both_address_types
+def test_expired_lease_removes_the_address_during_a_demotion(start, address):
+    c, first, second = start_pair(start, "stop-timeout = 10m", address)
     c[first].sh(": >/run/hangs")
     c.haven("move", "db", second, "--no-wait")
     wait_for(lambda: calls(c[first], "demote"), 60, "the demotion has begun")
@@ -155,13 +174,19 @@ def test_expired_lease_removes_the_address_during_a_demotion(start):
     assert not calls(c[first], "stop"), "the demotion is still running"
 
 
-def test_exit_of_an_instance_is_noticed_without_a_scheduled_health_check(start):
+def test_exit_of_a_replica_is_noticed_without_a_scheduled_health_check(start):
     c, first, second = start_pair(start)
     c[second].sh("kill -KILL $(cat /run/pid)")
     wait_for(lambda: len(calls(c[second], "start")) == 2, 60, "the replica is restarted")
     wait_replica(c, second, text="replication is not verified")
+
+
+def test_exit_of_the_primary_is_noticed_without_a_scheduled_health_check(start):
+    c, first, second = start_pair(start)
     c[first].sh("kill -KILL $(cat /run/pid)")
+    wait_for(lambda: calls(c[first], "stop"), 60, "the exit is noticed")
     c.wait_group("db", second)
+    assert told(c[first], "failing over to a replica") and not told(c[first], "restarting on this node")
     assert "monitor 3000000 1" in calls(c[first], "monitor"), "the interval of the promoted role applies"
     assert len(calls(c[first], "promote")) == 1, "the restarted instance has the higher score, but is not promoted"
 
@@ -190,7 +215,8 @@ def fill(node, first, last):
 def start_redis(start):
     c = start(GROUP % REDIS, REDIS_SETUP)
     first = c.owner("db")
-    wait_replica(c, other(first))
+    wait_replica(c, other(first), text=None)
+    wait_for(lambda: "master_link_status:up" in redis(c[other(first)], "info replication"), 60, "the replica is connected")
     return c, first, other(first)
 
 
@@ -201,6 +227,9 @@ def test_ten_crashes_of_a_redis_primary_never_empty_the_replica(start):
         fill(c[primary], 1, count)
         wait_for(lambda: redis(c[replica], "dbsize") == str(count), 60, "the replica has the keys")
         c[primary].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+        wait_for(lambda: "state=online" in redis(c[primary], "info replication") + redis(c[replica], "info replication"), 180,
+                 "replication has resumed")
+        assert redis(c[replica], "dbsize") == str(count), "the replica has kept its keys"
         c.wait_group("db", replica)
         primary, replica = replica, primary
         wait_replica(c, replica)
@@ -260,6 +289,25 @@ def test_redis_replica_that_misses_the_last_write_is_not_promoted(start):
     wait_for(lambda: told(c[other(first)], "lacks the last writes"), 120, "the target refuses")
     c.wait_group("db", first)
     assert redis(c[first], "get last") == "1"
+
+
+@needs_redis
+def test_printed_remedy_promotes_a_redis_replica_that_misses_the_last_write(start):
+    c = start(GROUP % (REDIS + "\n script app { command = /var/app }"), REDIS_SETUP + BREAKER)
+    first = c.owner("db")
+    second = other(first)
+    wait_replica(c, second)
+    fill(c[first], 1, 100)
+    c[first].sh(": >/run/armed")
+    c.haven("standby", first)
+    wait_for(lambda: "lacks the last writes" in resource(c[second], "it", "db")["text"], 120, "the replica is not promoted")
+    c.wait_status(lambda s: s["groups"][0]["state"] not in ("started", "starting", "stopping"), "the group is down")
+    remedy = re.findall("'haven ([^']*)'", resource(c[second], "it", "db")["text"])
+    assert remedy
+    for command in remedy:
+        c.haven(*command.split())
+    c.wait_group("db", second, timeout=120)
+    assert redis(c[second], "dbsize") == "100"
 
 
 @needs_redis
@@ -341,7 +389,9 @@ def start_postgresql(lab, start, group, setup=""):
 
 
 PSQL = "psql -h /run -p 5433 -U postgres -Atc "
-PAF_SETUP = "echo \"primary_conninfo='host=%s port=5433 user=postgres application_name=$(hostname)'\" >>/var/pg/postgresql.conf" % VIP
+PAF_SETUP = ("echo \"primary_conninfo='host=%s port=5433 user=postgres application_name=$(hostname)'\" >>/var/pg/postgresql.conf\n"
+             "printf '[Service]\\nExecStartPre=+chmod 1777 /run\\n' >/etc/systemd/system/havend.service.d/run.conf\n"
+             "systemctl daemon-reload" % VIP)
 
 
 def read_rows(node):
@@ -375,6 +425,41 @@ def test_pgsqlms_replica_is_promoted_after_a_crash_of_the_primary(lab, start):
     wait_replica(c, first, "pg")
 
 
+@needs_paf
+def test_pgsqlms_primary_recovers_after_a_power_cut_of_all_nodes(lab, start):
+    c = start_postgresql(lab, start, PAF, PAF_SETUP)
+    first = c.owner("db")
+    wait_replica(c, other(first), "pg")
+    c[first].sh("nft add element inet lab cut { 5433 }; " + PSQL + "'select pg_terminate_backend(pid) from pg_stat_replication'")
+    c[first].sh(PSQL + "'insert into t values (1)'")
+    c.power_cut_all()
+    for name in (first, "gamma", other(first)):
+        c.power_on(name)
+    c.wait_group("db", timeout=180)
+    assert read_rows(c[c.owner("db")]) == "1\n"
+    c[first].sh("nft flush set inet lab cut")
+    wait_replica(c, other(first), "pg")
+
+
+@needs_paf
+def test_replaced_pgsqlms_primary_neither_returns_nor_blocks_after_a_power_cut(lab, start):
+    c = start_postgresql(lab, start, PAF, PAF_SETUP)
+    first = c.owner("db")
+    second = other(first)
+    wait_replica(c, second, "pg")
+    c.power_cut(first)
+    wait_for(lambda: c[second].haven("confirm-off", first, "--yes", check=False).returncode == 0, 60, "the power cut is confirmed")
+    c.wait_group("db", second, names=[second], timeout=180)
+    c[second].sh(PSQL + "'insert into t values (1)'")
+    c.power_on(first)
+    wait_for(lambda: told(c[first], "rebuild it as a replica"), 120, "the former primary is refused")
+    c.power_cut_all()
+    for name in (first, "gamma", second):
+        c.power_on(name)
+    c.wait_group("db", second, timeout=180)
+    assert read_rows(c[second]) == "1\n"
+
+
 def start_mariadb(lab, start, group):
     with open(lab.directory + "/my.cnf", "w", encoding="ascii") as f:
         f.write(MY_CNF % 1)
@@ -403,8 +488,28 @@ def test_switchover_of_the_mysql_agent_needs_a_replica_that_replicates(lab, star
 
 
 @needs_mariadb
+def test_replica_of_the_mariadb_agent_takes_over_without_a_score(lab, start):
+    """The agent gives a replica no score while there is a primary."""
+    def crash(c, source):
+        wait_for(lambda: read(other(source)) == read(source), 60, "the replica is up to date")
+        c[source].sh("kill -KILL $(cat /run/my/pid)")
+
+    def read(name):
+        return c[name].sh(SQL + "'select count(*) from test.t'", check=False).stdout
+
+    c = start_mariadb(lab, start, MARIADB)
+    c[c.owner("db")].sh(SQL + "'create table test.t (n int)'")
+    for count, operation in enumerate([move, move, crash], 1):
+        source = c.owner("db")
+        wait_replica(c, other(source), "my")
+        c[source].sh(SQL + "'insert into test.t values (1)'")
+        operation(c, source)
+        c.wait_group("db", other(source), timeout=180)
+        assert read(other(source)) == "%d\n" % count
+
+
+@needs_mariadb
 def test_replica_of_the_mariadb_agent_takes_over_from_a_node_in_standby(lab, start):
-    """The agent gives a replica no score while there is a primary, so the group stops before it has a target."""
     c = start_mariadb(lab, start, MARIADB)
     first = c.owner("db")
     wait_for(lambda: resource(c[other(first)], "my", "db")["text"].startswith("replicating"), 120, "the replica replicates")

@@ -14,6 +14,7 @@
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
+#include "resource/types/ocf/accept_loss.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -212,6 +213,40 @@ static void log_irreversible_command(struct core *core, const struct request *c,
         core_log_event(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
 }
 
+/* Returns true if the group's promotable resources were waiting for the last writes of a demoted primary, and
+ * may now be promoted on the requested node without them. Placement then starts the group there. */
+static bool accept_loss_of_promotable_resources(struct core *core, const struct request *c)
+{
+        int group = config_find_group(core->config, c->group), node = config_find_node(core->config, c->node);
+        char why[CLUSTER_TEXT_SIZE];
+        bool accepted = false;
+
+        if (!c->accept_loss || group < 0 || node < 0)
+                return false;
+        const struct config_group *g = &core->config->group[group];
+        if (!memchr(g->node, node, g->node_count) ||
+            cluster_node_state(core->cluster, (uint8_t)node, instant_now(), why, sizeof(why)) != NODE_ONLINE)
+                return false;
+        for (size_t i = 0; i < g->resource_count; i++)
+                accepted |=
+                        config_as_ocf(&g->resource[i])->promotable &&
+                        ocf_replication_accept_loss(&core_attribute_ops, core, g->resource[i].name, c->node);
+        return accepted;
+}
+
+static void handle_move(struct core *core, const struct request *c, struct api_reply *reply)
+{
+        struct request command = *c;
+
+        if (accept_loss_of_promotable_resources(core, c)) {
+                log_irreversible_command(core, c, "accepted the loss of the writes that the node lacks");
+                /* Only that node is eligible now, but its refusal to be promoted has left a failure record. */
+                command.type = REQUEST_CLEAR;
+                command.node[0] = '\0';
+        }
+        submit_command(core, &command, reply);
+}
+
 void core_handle_command(void *user, const struct request *c, struct api_reply *reply)
 {
         struct core *core = user;
@@ -248,7 +283,7 @@ void core_handle_command(void *user, const struct request *c, struct api_reply *
                 core_problems_recheck(core);
                 submit_command(core, c, reply);
                 break;
-        case REQUEST_MOVE:
+        case REQUEST_MOVE: handle_move(core, c, reply); break;
         case REQUEST_STOP:
         case REQUEST_START:
         case REQUEST_UNLOCK:

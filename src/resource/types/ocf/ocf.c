@@ -53,6 +53,7 @@ struct ocf_resource {
         const char *adjustment;
         ocf_action_fn *on_adjusted;
         bool promoted;
+        bool crashed_as_primary;
         bool found_failed;  /* The probe found the resource in a failed state. */
         bool degraded;      /* The resource is degraded, and this has been reported. */
         instant started_at; /* When the start began, or when fsck was last seen running. */
@@ -158,6 +159,13 @@ static void ocf_resource_set_ready(struct resource *r, bool wanted, bool held)
 
 /* ---- Interpreting results ---- */
 
+/* pgsqlms returns this status only if no server process is left, and then refuses both to start and to stop. */
+static bool is_crashed_primary(const struct program_resource *p, const struct action_result *result)
+{
+        return program_exit_code(result) == AGENT_FAILED_PROMOTED &&
+               strcmp(config_as_ocf(&p->r.config)->agent, "heartbeat:pgsqlms") == 0;
+}
+
 static enum program_status status_from_monitor_result(const struct program_resource *p,
                                                       const struct action_result *result)
 {
@@ -171,7 +179,7 @@ static enum program_status status_from_monitor_result(const struct program_resou
         case AGENT_NOT_RUNNING: return PROGRAM_NOT_RUNNING;
         case AGENT_NOT_INSTALLED:
                 return resource_was_seen_running(&p->r) ? PROGRAM_FAILED : PROGRAM_NOT_RUNNING;
-        default: return PROGRAM_FAILED;
+        default: return is_crashed_primary(p, result) ? PROGRAM_NOT_RUNNING : PROGRAM_FAILED;
         }
 }
 
@@ -313,6 +321,7 @@ static void on_check_passed(struct program_resource *p, const struct action_resu
         char text[PROGRAM_TEXT_SIZE] = "";
 
         o->promoted = is_promoted_result(result);
+        o->crashed_as_primary = false;
         if (o->storage)
                 storage_health_record_check(o->storage, result);
         if (!degraded && !o->degraded)
@@ -366,12 +375,20 @@ static void ocf_resource_probe(struct resource *r)
         start_executable_check(o, probe_after_executable_check);
 }
 
+static void record_probe_result(struct program_resource *p, const struct action_result *result)
+{
+        struct ocf_resource *o = (struct ocf_resource *)p;
+
+        o->crashed_as_primary = is_crashed_primary(p, result);
+        ocf_probe_record_result(&o->probe, result);
+}
+
 static void on_probe_done(struct ocf_resource *o, const struct action_result *result)
 {
         enum program_status answer = status_from_monitor_result(&o->p, result);
         char text[PROGRAM_TEXT_SIZE];
 
-        ocf_probe_record_result(&o->probe, result);
+        record_probe_result(&o->p, result);
         if (answer == PROGRAM_NOT_RUNNING) {
                 o->p.step = PROGRAM_IDLE;
                 resource_set_seen_running(&o->p.r, false);
@@ -461,6 +478,11 @@ bool ocf_is_busy(const struct resource *r)
 bool ocf_is_promoted(const struct resource *r)
 {
         return ((const struct ocf_resource *)r)->promoted;
+}
+
+bool ocf_has_crashed_as_primary(const struct resource *r)
+{
+        return ((const struct ocf_resource *)r)->crashed_as_primary;
 }
 
 bool ocf_has_no_processes(const struct resource *r)
@@ -668,11 +690,6 @@ static int ocf_resource_reconfigure(struct resource *r, const struct config_reso
         return error;
 }
 
-static void on_stop_probe_done(struct program_resource *p, const struct action_result *result)
-{
-        ocf_probe_record_result(&((struct ocf_resource *)p)->probe, result);
-}
-
 bool ocf_report_agent_problems(struct resource *r, const struct problem_sink *to)
 {
         /* Manual: An OCF agent reports that its resource is running but degraded. */
@@ -701,7 +718,7 @@ static const struct program_ops ocf_program_ops = {
         .on_action_done = on_action_done,
         .begin_stop = begin_stop,
         .on_check_passed = on_check_passed,
-        .on_stop_probe_done = on_stop_probe_done,
+        .on_stop_probe_done = record_probe_result,
         .reload = reload_pending_parameters,
         .on_stopped = on_stopped,
 };

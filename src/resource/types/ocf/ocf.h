@@ -20,6 +20,9 @@ void ocf_abort_action(struct resource *r);
 bool ocf_is_busy(const struct resource *r);
 /* Returns true if the last probe, health check, promotion or demotion has left the resource promoted. */
 bool ocf_is_promoted(const struct resource *r);
+/* Returns true if the last probe has found a server that crashed as a primary, and that the agent cannot start
+ * before it has been demoted. */
+bool ocf_has_crashed_as_primary(const struct resource *r);
 /* Returns true if no process of the resource is left. Returns false if cgroups are unavailable. */
 bool ocf_has_no_processes(const struct resource *r);
 /* Returns the configured timeout of the action, or else the one that the agent recommends. */

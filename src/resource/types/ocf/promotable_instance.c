@@ -96,6 +96,9 @@ static void on_start_failed(struct promotable_resource *p, enum resource_event e
         p->start_failures += p->start_failures < RETRY_MULTIPLIER_MAX;
         p->failed_at = instant_now();
         promotable_set_role(p, ROLE_FAILED);
+        if (ocf_has_crashed_as_primary(p->instance))
+                text = "the server has crashed as a primary, and another node might have newer data; rebuild it as a "
+                       "replica, or bring all nodes of the group online";
         if (!record_failure(p, RESOURCE_STARTING, event, "start", text) && p->start_failures == 1)
                 promotable_notice(p, "the local instance failed to start and will be retried: %s",
                                   p->failure_reason);
@@ -133,6 +136,9 @@ void promotable_on_instance_event(void *user, struct resource *r, enum resource_
                 break;
         case RESOURCE_EV_PROBE_FAILED:
                 promotable_set_role(p, ROLE_FAILED);
+                /* After a power cut, pgsqlms can stop a replica only as part of an announced recovery. */
+                if (p->server == AGENT_SERVER_POSTGRESQL && ocf_has_no_processes(r))
+                        p->exited_as = ROLE_UNPROMOTED;
                 (void)record_failure(p, RESOURCE_PROBING, event, "monitor", text);
                 break;
         default:
@@ -162,6 +168,11 @@ static void on_demote_done(void *user, const char *error)
         bool healthy = p->role == ROLE_PROMOTED;
 
         p->changing = false;
+        if (p->instance->state == RESOURCE_STOPPED) { /* The demotion was to recover a crashed server. */
+                p->failed_at = instant_now();
+                promotable_set_role(p, ROLE_UNKNOWN);
+                return;
+        }
         p->demoted = healthy && !error;
         promotable_set_role(p, p->demoted ? ROLE_UNPROMOTED : ROLE_FAILED);
         if (p->demoted)
@@ -225,6 +236,11 @@ static enum role_change choose_change(struct promotable_resource *p)
                 return CHANGE_NONE;
         switch (p->role) {
         case ROLE_STOPPED:
+                if (promotion_is_crashed_last_primary(p))
+                        return to == ROLE_PROMOTED && !is_backing_off(p) && promotable_has_lease(p) &&
+                                               !promotion_start_blocked_reason(p)
+                                       ? CHANGE_DEMOTE
+                                       : CHANGE_NONE;
                 /* A node that is not in contact with the others cannot know of a better instance. */
                 return is_backing_off(p) || !promotable_has_lease(p) || !s->notes->is_synced(s->user) ||
                                        promotion_start_blocked_reason(p)
@@ -322,15 +338,20 @@ static void begin_next_action(struct promotable_resource *p)
                 end_change(p);
         }
         p->change = choose_change(p);
-        if (p->change == CHANGE_STOP && !resource_was_seen_running(p->instance)) {
+        if (p->change == CHANGE_DEMOTE && p->role == ROLE_STOPPED) {
+                promotable_set_role(p, ROLE_FAILED);
+                p->exited_as = ROLE_PROMOTED;
+        }
+        if (p->change == CHANGE_STOP && !resource_was_seen_running(p->instance) &&
+            p->exited_as == ROLE_UNKNOWN) {
                 p->change = CHANGE_NONE; /* The other instances have never heard of this one. */
                 resource_stop(p->instance);
         } else if (p->change != CHANGE_NONE) {
                 ocf_notify_send_pre(&p->r, &p->operation, action_names[p->change],
                                     role_letter(p->role == ROLE_FAILED ? p->exited_as : p->role));
                 promotable_schedule_step(p);
-        } else if (p->r.state == RESOURCE_STARTING && p->role == ROLE_UNPROMOTED &&
-                   ocf_replication_is_current(p) &&
+        } else if ((p->r.state == RESOURCE_STARTING || promotion_awaits_election(p)) &&
+                   p->role == ROLE_UNPROMOTED && ocf_replication_is_current(p) &&
                    promotable_has_elapsed(p->polled_at, SCORE_POLL_INTERVAL)) {
                 p->polled_at = instant_now();
                 program_run_health_check_now(p->instance);
@@ -368,7 +389,9 @@ static const char *ineligible_reason(struct promotable_resource *p)
                 return NULL;
         if (p->role == ROLE_UNPROMOTED)
                 return promotion_blocked_reason(p);
-        return p->start_failures > 0 ? p->failure_reason : promotion_start_blocked_reason(p);
+        return p->start_failures > 0 && !promotion_is_crashed_last_primary(p)
+                       ? p->failure_reason
+                       : promotion_start_blocked_reason(p);
 }
 
 static bool report_eligibility(struct promotable_resource *p)

@@ -149,6 +149,11 @@ int promotion_find_primary(const struct promotable_resource *p);
 /* Returns the node's standing, or -1 if the node runs a release that publishes none. */
 int promotion_get_standing(const struct promotable_resource *p, int node);
 void promotion_update_standing(struct promotable_resource *p);
+/* Returns true if the local server has crashed as a primary, and it is certain that no other instance has been
+ * promoted since. */
+bool promotion_is_crashed_last_primary(const struct promotable_resource *p);
+/* Returns true if the local replica can get a promotion score only from a health check that is yet to run. */
+bool promotion_awaits_election(const struct promotable_resource *p);
 /* Returns why the stopped local instance must not be started yet, or NULL. */
 const char *promotion_start_blocked_reason(struct promotable_resource *p);
 /* Returns why the running local instance may not be promoted, or NULL. */

@@ -12,6 +12,7 @@
 #include "resource/types/ocf/promotable_internal.h"
 
 #include "base/text.h"
+#include "resource/types/ocf/accept_loss.h"
 #include "resource/types/ocf/crm_tools.h"
 
 #include <errno.h>
@@ -29,7 +30,8 @@
 #define HANDOVER_TIMEOUT  span_s(30)
 #define REQUEST_ATTRIBUTE "haven-switchover-"
 #define REACHED_ATTRIBUTE "haven-reached-" /* The final position that a replica has reached. */
-#define UNKNOWN_HISTORY   "unknown"        /* No replica reaches a position in this history. */
+#define FINAL_NOTE        "final/%s"
+#define UNKNOWN_HISTORY   "unknown" /* No replica reaches a position in this history. */
 
 /* --- Notes --- */
 
@@ -38,7 +40,7 @@ static const char *format_note_name(const struct promotable_resource *p, int nod
                                     char name[static CRM_TEXT_SIZE])
 {
         if (node < 0)
-                text_format(name, CRM_TEXT_SIZE, "final/%s", p->r.config.name);
+                text_format(name, CRM_TEXT_SIZE, FINAL_NOTE, p->r.config.name);
         else
                 text_format(name, CRM_TEXT_SIZE, "position/%s/%s", p->r.config.name,
                             promotable_node_name(p, node));
@@ -116,6 +118,18 @@ int ocf_replication_find_demoted_node(const struct promotable_resource *p)
 bool ocf_replication_has_final_position(const struct promotable_resource *p)
 {
         return p->replication.reached[0] && strcmp(p->replication.reached, read_note(p, -1)) == 0;
+}
+
+/* The node takes the place of the demoted one, so no other replica is promoted instead. */
+bool ocf_replication_accept_loss(const struct engine_note_store *notes, void *user, const char *resource,
+                                 const char *node)
+{
+        char name[CRM_TEXT_SIZE], text[REPLICATION_NOTE_SIZE];
+
+        text_format(name, sizeof(name), FINAL_NOTE, resource);
+        text_format(text, sizeof(text), "%s " UNKNOWN_HISTORY " 0", node);
+        const char *final = notes->get(user, name);
+        return final && final[0] && notes->put(user, name, text) == 0;
 }
 
 /* --- Asking the server --- */

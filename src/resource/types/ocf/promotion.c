@@ -11,6 +11,7 @@
 
 #define SCORE_NONE     (-1000001)
 #define SCORE_INFINITY 1000000
+#define ELECTED_SCORE  "100"
 /* How long an instance with durable data gives way to one that does not get promoted. */
 #define DEFERRAL_MAX span_s(60)
 
@@ -52,6 +53,74 @@ static char get_role(const struct promotable_resource *p, int node)
 static bool is_candidate(const struct promotable_resource *p, int node)
 {
         return get_role(p, node) == 'u' && get_score(p, node) >= 0;
+}
+
+/* The agent mariadb gives a score only to the primary. Once no node has a score, a health check elects the
+ * instance with the most transactions. A missing score is therefore no objection to a replica. */
+static bool has_election(const struct promotable_resource *p)
+{
+        return strcmp(p->r.config.ocf.agent, "heartbeat:mariadb") == 0;
+}
+
+/* A switchover replaces the election. A score that the agent has meanwhile given to another instance would
+ * prevent the next one. */
+static void correct_election(const struct promotable_resource *p, int primary)
+{
+        if (p->change == CHANGE_PROMOTE && !p->operation.has_run)
+                promotion_set_attribute(p, "master-", ELECTED_SCORE);
+        else if (p->role == ROLE_UNPROMOTED && primary >= 0 && get_score(p, primary) >= 0)
+                promotion_set_attribute(p, "master-", NULL);
+}
+
+bool promotion_awaits_election(const struct promotable_resource *p)
+{
+        return has_election(p) && p->standing == STANDING_SURVIVOR && promotion_find_primary(p) < 0;
+}
+
+/* Unlike the attributes, the note with the name of the last primary's node outlives a power cut. */
+static const char *format_primary_note_name(const struct promotable_resource *p,
+                                            char name[static CRM_TEXT_SIZE])
+{
+        text_format(name, CRM_TEXT_SIZE, "primary/%s", p->r.config.name);
+        return name;
+}
+
+static bool is_last_primary(const struct promotable_resource *p, int node)
+{
+        const struct engine_setup *s = &p->r.context->setup;
+        char name[CRM_TEXT_SIZE];
+        const char *text = s->notes->get(s->user, format_primary_note_name(p, name));
+
+        return text && strcmp(text, promotable_node_name(p, node)) == 0;
+}
+
+/* A node of an earlier release does not record its own promotion. */
+static void record_last_primary(const struct promotable_resource *p, int primary)
+{
+        const struct engine_setup *s = &p->r.context->setup;
+        bool own =
+                p->change == CHANGE_PROMOTE || (p->role == ROLE_PROMOTED && p->r.state == RESOURCE_STARTED);
+        int node = own ? s->self : primary >= 0 && promotion_get_standing(p, primary) < 0 ? primary : -1;
+        char name[CRM_TEXT_SIZE];
+
+        if (node >= 0 && promotable_has_lease(p) && !is_last_primary(p, node))
+                (void)s->notes->put(s->user, format_primary_note_name(p, name),
+                                    promotable_node_name(p, node));
+}
+
+bool promotion_is_crashed_last_primary(const struct promotable_resource *p)
+{
+        const struct engine_setup *s = &p->r.context->setup;
+        int g = config_find_group(s->config, p->r.group);
+
+        if (g < 0 || !ocf_has_crashed_as_primary(p->instance) || !s->notes->is_synced(s->user))
+                return false;
+        /* A node that is offline might be the only one that knows of its promotion. */
+        for (size_t i = 0; i < s->config->group[g].node_count; i++)
+                if (s->config->group[g].node[i] != s->self &&
+                    s->is_offline(s->user, s->config->group[g].node[i]))
+                        return false;
+        return is_last_primary(p, s->self) && promotion_find_primary(p) < 0;
 }
 
 int promotion_next_peer(const struct promotable_resource *p, int node)
@@ -99,6 +168,7 @@ static enum standing compute_standing(const struct promotable_resource *p, bool 
                 return STANDING_PRIMARY;
         if (p->role != ROLE_UNPROMOTED) {
                 bool was_last = p->standing == STANDING_PRIMARY || p->standing == STANDING_FORMER ||
+                                promotion_is_crashed_last_primary(p) ||
                                 ocf_replication_find_demoted_node(p) == p->r.context->setup.self;
                 /* The Redis agent copies the primary's data during its start action. */
                 if (p->server == AGENT_SERVER_REDIS && p->instance->state != RESOURCE_STOPPED &&
@@ -119,8 +189,12 @@ static enum standing compute_standing(const struct promotable_resource *p, bool 
 
 void promotion_update_standing(struct promotable_resource *p)
 {
-        bool has_primary = promotion_find_primary(p) >= 0;
+        int primary = promotion_find_primary(p);
+        bool has_primary = primary >= 0;
 
+        record_last_primary(p, primary);
+        if (has_election(p))
+                correct_election(p, primary);
         if (has_primary || p->role != ROLE_UNPROMOTED)
                 p->primary_seen_at = instant_now();
         if (has_primary || p->role == ROLE_PROMOTED || !p->should_run)
@@ -150,7 +224,8 @@ static const char *defer_to_survivor(struct promotable_resource *p)
                 int standing = promotion_get_standing(p, n);
                 /* A node of an earlier release gives way to every running instance with a higher score. */
                 bool survivor = standing == STANDING_SURVIVOR || (standing < 0 && p->role != ROLE_UNPROMOTED);
-                if (!survivor || !is_candidate(p, n) || (is_durable(p) && has_deferred_too_long(p)))
+                bool candidate = is_candidate(p, n) || (has_election(p) && get_role(p, n) == 'u');
+                if (!survivor || !candidate || (is_durable(p) && has_deferred_too_long(p)))
                         continue;
                 text_format(
                         p->text, sizeof(p->text),
@@ -206,21 +281,23 @@ const char *promotion_blocked_reason(struct promotable_resource *p)
 {
         int self = p->r.context->setup.self, demoted = ocf_replication_find_demoted_node(p);
         long score = get_score(p, self);
+        bool has_primary = promotion_find_primary(p) >= 0;
+        bool complete = demoted == self || ocf_replication_has_final_position(p);
+        bool switches = has_primary || complete || ocf_replication_is_accepted_target(p);
 
-        if (score < 0)
+        if (score < 0 && !(score == SCORE_NONE && has_election(p) && switches))
                 return score == SCORE_NONE ? "the agent has set no promotion score on this node"
                                            : "the agent has set a negative promotion score on this node";
-        if (promotion_find_primary(p) >= 0)
+        if (has_primary)
                 return switchover_blocked_reason(p);
-        if (demoted == self || ocf_replication_has_final_position(p))
+        if (complete)
                 return NULL;
         if (demoted >= 0 && (p->standing == STANDING_SURVIVOR || p->standing == STANDING_STALE)) {
                 text_format(
                         p->text, sizeof(p->text),
                         "the replica lacks the last writes of %s; bring that node online, or accept the loss "
-                        "with 'haven standby %s' and 'haven online %s'",
-                        promotable_node_name(p, demoted), promotable_node_name(p, self),
-                        promotable_node_name(p, self));
+                        "with 'haven move %s %s --accept-loss'",
+                        promotable_node_name(p, demoted), p->r.group, promotable_node_name(p, self));
                 return p->text;
         }
         /* The target of a switchover outranks a higher score, which the demoted primary often keeps. */
@@ -231,7 +308,8 @@ const char *promotion_blocked_reason(struct promotable_resource *p)
  * replicas. A replica without a score is not a problem as long as another replica has one. */
 bool promotion_has_candidate(const struct promotable_resource *p)
 {
-        bool found = get_score(p, p->r.context->setup.self) >= 0;
+        bool found = get_score(p, p->r.context->setup.self) >= 0 ||
+                     (has_election(p) && promotion_find_primary(p) >= 0);
 
         for (int n = -1; !found && (n = promotion_next_peer(p, n)) >= 0;)
                 found = is_candidate(p, n);
