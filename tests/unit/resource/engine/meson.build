@@ -12,6 +12,11 @@ foreach subject : ['copy', 'group', 'maintenance', 'process', 'reload', 'script'
        depends: [haven_guard, resource_fake_data], timeout: 60)
 endforeach
 
+test('resource-notes-format',
+     executable('test-resource-notes-format', 'notes_format_test.c', include_directories: inc,
+                c_args: ['-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden')],
+                link_with: resource_stage, dependencies: [resource, base, cmocka]))
+
 # The two tables that are compiled here take precedence over those in the libraries.
 test('resource-new-type',
      executable('test-resource-new-type', 'test_new_type.c', 'marker/marker.c', 'marker/settings.c',

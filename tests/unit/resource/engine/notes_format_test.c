@@ -1,0 +1,224 @@
+/* The recorded notes of promotable resources and cloud addresses are read, and are written in the same form. */
+#include "resource/types/address/address_provider.c" /* NOLINT(bugprone-suspicious-include) */
+#include "resource/types/ocf/crm_tools.h"
+#include "resource/types/ocf/promotable_internal.h"
+
+#include "base/file.h"
+#include "stage.h"
+
+#include <string.h>
+
+#define HISTORY "7421569873310452861"
+
+enum { ALPHA, BETA };
+
+static struct note {
+        char name[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE], recorded[CRM_TEXT_SIZE];
+        bool exists;
+} notes[32];
+static struct stage s;
+static struct resource_context context;
+static struct promotable_resource *p;
+
+static struct note *find(const char *name)
+{
+        struct note *n = notes;
+
+        while (n->name[0] && strcmp(n->name, name) != 0)
+                assert_true(++n < notes + ARRAY_SIZE(notes));
+        if (!n->name[0])
+                text_copy(n->name, sizeof(n->name), name);
+        return n;
+}
+
+static int put(void *user, const char *name, const char *text)
+{
+        find(name)->exists = text != NULL;
+        text_copy(find(name)->text, CRM_TEXT_SIZE, text ? text : "");
+        return 0;
+}
+
+static const char *get(void *user, const char *name)
+{
+        return find(name)->exists ? find(name)->text : NULL;
+}
+
+static bool is_propagating(void *user, const char *name, int *ret_node)
+{
+        return false;
+}
+
+static bool is_synced(void *user)
+{
+        return true;
+}
+
+static bool is_offline(void *user, int node)
+{
+        return false;
+}
+
+static void erase(const char *name)
+{
+        put(NULL, name, NULL);
+}
+
+static void assert_as_recorded(const char *name)
+{
+        assert_true(find(name)->exists);
+        assert_string_equal(find(name)->text, find(name)->recorded);
+}
+
+/* Loads the sample, and creates the resource on node `self`. */
+static void begin(int self, enum instance_role role)
+{
+        static const struct engine_note_store store = {
+                .put = put, .get = get, .is_propagating = is_propagating, .is_synced = is_synced};
+        static struct config_node nodes[] = {{.name = "alpha"}, {.name = "beta"}};
+        static char guard[sizeof(s.directory) + 16];
+        char sample[4096] = "", *rest = sample;
+        struct resource *r;
+
+        memset(notes, 0, sizeof(notes));
+        assert_true(file_read(GOLDEN "/notes-1.txt", sample, sizeof(sample) - 1) > 0);
+        for (char *line; (line = strsep(&rest, "\n")) && line[0];) {
+                if (line[0] == '#')
+                        continue;
+                const char *name = strsep(&line, "=");
+                put(NULL, name, line);
+                text_copy(find(name)->recorded, CRM_TEXT_SIZE, line);
+        }
+        stage_init(&s, false);
+        s.config.node = nodes;
+        s.config.node_count = s.group.node_count = 2;
+        s.group.node[BETA] = BETA;
+        s.resource[0] = (struct config_resource){
+                .kind = RESOURCE_OCF, .name = "db", .ocf = {.agent = "heartbeat:pgsql", .promotable = true}};
+        text_format(guard, sizeof(guard), "%s/haven-guard", s.directory);
+        context = (struct resource_context){.setup = {.loop = &s.loop,
+                                                      .config = &s.config,
+                                                      .self = self,
+                                                      .cgroup_root = "",
+                                                      .run_dir = s.directory,
+                                                      .guard_path = guard,
+                                                      .is_offline = is_offline,
+                                                      .notes = &store},
+                                            .lease_end = INSTANT_NEVER};
+        assert_int_equal(resource_new(&context, "g", &s.resource[0], NULL, NULL, &r), 0);
+        p = (struct promotable_resource *)r;
+        p->role = role;
+        p->held = p->planned = true;
+}
+
+static int end(void **state)
+{
+        resource_free(&p->r);
+        uv_run(&s.loop, UV_RUN_DEFAULT);
+        return stage_clear(state);
+}
+
+/* Runs the next query, to which the server answers with `offset`. */
+static void answer_query(const char *offset)
+{
+        char path[sizeof(s.directory) + 16], script[128];
+
+        text_format(path, sizeof(path), "%s/haven-agent", s.directory);
+        text_format(script, sizeof(script), "#!/bin/sh\necho 1 0 " HISTORY " %s\n", offset);
+        assert_int_equal(file_replace(path, script, strlen(script), 0755), 0);
+        p->replication.query_ended = INSTANT_LONG_AGO;
+        ocf_replication_step(p);
+        assert_non_null(p->replication.query);
+        while (p->replication.query)
+                uv_run(&s.loop, UV_RUN_ONCE);
+}
+
+static void test_source_publishes_its_standing_and_positions(void **state)
+{
+        begin(ALPHA, ROLE_PROMOTED);
+        assert_int_equal(promotion_get_standing(p, BETA), STANDING_SURVIVOR);
+        erase("attribute/alpha/haven-standing-db");
+        erase("primary/db");
+        erase("position/db/beta");
+        erase("final/db");
+        p->change = CHANGE_PROMOTE;
+        promotion_update_standing(p);
+        assert_as_recorded("attribute/alpha/haven-standing-db");
+        assert_as_recorded("primary/db");
+        answer_query("50331744");
+        assert_as_recorded("position/db/beta");
+
+        p->role = ROLE_UNPROMOTED;
+        erase("attribute/beta/haven-switchover-db");
+        erase("attribute/beta/haven-reached-db");
+        ocf_replication_begin_handover(p);
+        answer_query("50331809");
+        assert_as_recorded("final/db");
+        ocf_replication_step(p);
+        assert_int_equal(p->replication.handover, HANDOVER_WAITING);
+        put(NULL, "attribute/beta/haven-reached-db", find("attribute/beta/haven-reached-db")->recorded);
+        ocf_replication_step(p);
+        assert_int_equal(p->replication.handover, HANDOVER_NONE);
+}
+
+static void test_target_reads_the_positions_and_confirms_them(void **state)
+{
+        char text[CRM_TEXT_SIZE];
+
+        begin(BETA, ROLE_UNPROMOTED);
+        assert_int_equal(promotion_get_standing(p, ALPHA), STANDING_PRIMARY);
+        assert_int_equal(ocf_replication_find_demoted_node(p), ALPHA);
+        erase("attribute/beta/haven-standing-db");
+        promotion_update_standing(p);
+        assert_as_recorded("attribute/beta/haven-standing-db");
+
+        /* The serial number of a request is its time. */
+        p->replication.target = TARGET_CATCHING_UP;
+        p->replication.target_since = instant_now();
+        answer_query("50331744");
+        ocf_replication_step(p);
+        assert_int_equal(p->replication.target, TARGET_CATCHING_UP);
+        text_format(text, sizeof(text), "3 %llx", (unsigned long long)p->replication.requested_at.us);
+        assert_string_equal(get(NULL, "attribute/beta/haven-switchover-db"), text);
+        text_format(find("position/db/beta")->text, CRM_TEXT_SIZE, "%s%s", text + 2,
+                    strchr(find("position/db/beta")->recorded, ' '));
+        ocf_replication_step(p);
+        assert_int_equal(p->replication.target, TARGET_ACCEPTED);
+
+        assert_false(ocf_replication_has_final_position(p));
+        assert_null(get(NULL, "attribute/beta/haven-reached-db"));
+        answer_query("50331809");
+        ocf_replication_step(p);
+        ocf_replication_step(p);
+        assert_as_recorded("attribute/beta/haven-reached-db");
+}
+
+static void test_holder_of_a_cloud_address_is_read_and_written(void **state)
+{
+        static const char *const addresses[] = {[ALPHA] = "192.0.2.10", [BETA] = "2001:db8::10"};
+
+        begin(ALPHA, ROLE_STOPPED);
+        for (int node = ALPHA; node <= BETA; node++) {
+                struct address_provider provider = {.r = &p->r};
+                char name[CRM_TEXT_SIZE];
+
+                context.setup.self = node;
+                assert_int_equal(ip_parse(addresses[node], &provider.cloud.request.vip.ip), 0);
+                assert_int_equal(find_holder(&provider), node);
+                record_holder(&provider, false);
+                assert_int_equal(find_holder(&provider), -1);
+                record_holder(&provider, true);
+                text_format(name, sizeof(name), "provider/%s", addresses[node]);
+                assert_as_recorded(name);
+        }
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test_teardown(test_source_publishes_its_standing_and_positions, end),
+                cmocka_unit_test_teardown(test_target_reads_the_positions_and_confirms_them, end),
+                cmocka_unit_test_teardown(test_holder_of_a_cloud_address_is_read_and_written, end),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
