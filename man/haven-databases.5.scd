@@ -32,8 +32,8 @@ true for the primary and each synchronous replica. The members "asynchronous", "
 ## postgresql
 
 A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the group must have the same PostgreSQL version, 13 or later
-(tested with the version of the Debian release, and with PostgreSQL 18). *haven-postgresql*(5) describes the parameters that haven
-overrides, and how haven treats the server's data.
+(the test suite runs 15, and repeats the tests of replication, slots and a power cut with 18). *haven-postgresql*(5) describes the
+parameters that haven overrides, and how haven treats the server's data.
 
 *data* = _PATH_
 	The data directory, which has the same path on every node. See *First start*. Required.
@@ -89,7 +89,7 @@ overrides, and how haven treats the server's data.
 
 ## mariadb
 
-A *mariadb* _NAME_ { } section defines a MariaDB server (tested with 10.11.19 and 11.8.9). See also the section *MARIADB*.
+A *mariadb* _NAME_ { } section defines a MariaDB server (the test suite runs 10.11). See also the section *MARIADB*.
 
 MySQL and Percona Server are not supported, and are refused without any change. Run them with the OCF agent *heartbeat:mysql*
 (*haven-agents*(5)).
