@@ -53,6 +53,9 @@ void service_resource_on_load_state(void *user, const char *load_state, const st
                 s->prerequisites = NULL;
         }
         s->command = *command;
+        /* systemd does not signal every change of FreezerState. */
+        if (s->stuck || s->r.state == RESOURCE_STARTED)
+                systemd_unit_query_state(s->unit);
         if (strcmp(load_state, "loaded") == 0)
                 readiness_record_success(&s->readiness, instant_now());
         else

@@ -2,8 +2,8 @@
  *
  * Every notification, such as a finished job, a property change or a reconnection, only triggers a query of
  * the unit's current state. The reply is interpreted according to the state of the resource (starting,
- * started or stopping). No decision depends on a signal that might be lost: during a start or stop, the query
- * is repeated every second.
+ * started or stopping). No decision depends on a signal that might be lost: during a start or stop, and while
+ * haven keeps the unit frozen, the query is repeated every second.
  *
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
  * come back, and has recovered once it stays up for a while. */
@@ -49,13 +49,33 @@ static bool is_unit_down(const struct systemd_unit_state *state)
         return (!strcmp(state->active, "inactive") || !strcmp(state->active, "failed")) && !state->job[0];
 }
 
+/* Since version 256, systemd refuses jobs for a frozen unit, and thaws only an active one. A unit whose process
+ * has died while it was frozen thus stays frozen. With Restart=, the unit also waits forever for its restart. */
+static bool is_unit_stuck(const struct service_resource *s, const struct systemd_unit_state *state)
+{
+        return state->frozen && systemd_bus_has_version(s->r.context->bus, 256, 0) &&
+               (is_unit_down(state) || !strncmp(state->sub, "auto-restart", strlen("auto-restart")));
+}
+
+/* Returns what has happened to a unit that haven has frozen, or NULL if the unit is still frozen. Before
+ * version 256, every job thaws a unit, and a unit that has died and was restarted can still count as frozen. */
+static const char *why_no_longer_frozen(const struct service_resource *s,
+                                        const struct systemd_unit_state *state)
+{
+        if (!is_unit_up(state))
+                return "has stopped while it was frozen";
+        if (state->active_since != s->active_since)
+                return "was restarted while it was frozen";
+        return state->frozen ? NULL : "was thawed outside of haven, for example by 'systemctl reload'";
+}
+
 /* ---- Commands ---- */
 
 static void query_unit_state(struct service_resource *s)
 {
         /* If there is no connection, `on_reconnected` repeats the query later. */
         systemd_unit_query_state(s->unit);
-        if (s->r.state == RESOURCE_STARTING || s->r.state == RESOURCE_STOPPING)
+        if (s->r.state == RESOURCE_STARTING || s->r.state == RESOURCE_STOPPING || s->frozen)
                 loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
 }
 
@@ -88,7 +108,7 @@ static void retry_pending_request(void *user)
         case RESOURCE_PROBING:
         case RESOURCE_STARTED: query_unit_state(s); break;
         case RESOURCE_STOPPED:
-                if (s->r.stray)
+                if (s->r.stray || s->stuck)
                         query_unit_state(s);
                 break;
         case RESOURCE_UNKNOWN:
@@ -134,8 +154,11 @@ static void service_resource_start(struct resource *r)
         struct service_resource *s = as_service_resource(r);
 
         reset_operation_state(s);
-        int error = send_unit_command(s, s->frozen ? SYSTEMD_THAW : SYSTEMD_START);
-        s->frozen = false;
+        if (s->frozen) {
+                query_unit_state(s); /* resume_unit() handles the reply. */
+                return;
+        }
+        int error = send_unit_command(s, SYSTEMD_START);
         if (error && error != -EAGAIN)
                 resource_report(r, error == -ENXIO ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
                                 "%s", systemd_bus_last_error(r->context->bus));
@@ -149,6 +172,8 @@ static const char *service_resource_freeze_blocker(const struct resource *r)
                 return s->freeze_blocker;
         if (s->command.freeze_blocker)
                 return s->command.freeze_blocker;
+        if (s->command.has_watchdog && !systemd_bus_has_version(r->context->bus, 257, 13))
+                return "the unit has WatchdogSec=, and systemd before 257.13 would abort it while it is frozen";
         return r->state == RESOURCE_STARTED && s->exited ? "the unit has no running process" : NULL;
 }
 
@@ -158,24 +183,23 @@ static const char *service_resource_freeze_blocker(const struct resource *r)
 static void service_resource_freeze(struct resource *r)
 {
         struct service_resource *s = as_service_resource(r);
+        const char *blocker = service_resource_freeze_blocker(r);
 
-        if (s->freeze_blocker)
-                resource_report_freeze_result(r, s->freeze_blocker);
+        if (blocker)
+                resource_report_freeze_result(r, blocker);
         else if (!s->running)
                 resource_report_freeze_result(r, "the unit has no running process");
         else if (send_unit_command(s, SYSTEMD_FREEZE) < 0)
                 resource_report_freeze_result(r, systemd_bus_last_error(r->context->bus));
-        else
-                s->may_be_frozen = true;
 }
 
 static void service_resource_thaw(struct resource *r)
 {
         struct service_resource *s = as_service_resource(r);
 
-        s->frozen = false;
-        if (s->may_be_frozen && !s->freezer_busy)
+        if (s->frozen)
                 send_unit_command(s, SYSTEMD_THAW);
+        s->frozen = false;
 }
 
 /* Handles the reply to SYSTEMD_FREEZE or SYSTEMD_THAW. `error` is NULL after a success. */
@@ -185,13 +209,13 @@ static void on_freeze_or_thaw_reply(struct service_resource *s, enum systemd_com
 
         s->freezer_busy = false;
         s->command_answered = true;
-        s->may_be_frozen = what == SYSTEMD_FREEZE || error;
         if (r->state == RESOURCE_STOPPING) {
                 send_unit_command(s, what == SYSTEMD_FREEZE ? SYSTEMD_THAW : SYSTEMD_STOP);
         } else if (what == SYSTEMD_FREEZE && r->freeze_state == RESOURCE_THAWED) {
-                service_resource_thaw(r); /* The group has begun to stop in the meantime. */
+                send_unit_command(s, SYSTEMD_THAW); /* The group has begun to stop in the meantime. */
         } else if (what == SYSTEMD_FREEZE) {
                 s->frozen = !error;
+                query_unit_state(s);
                 resource_report_freeze_result(r, error);
         } else if (error) {
                 resource_report(r, RESOURCE_EV_START_FAILED, "cannot thaw %s: %s", r->config.service.unit,
@@ -225,6 +249,36 @@ static void service_resource_probe(struct resource *r)
 
 /* ---- The state of the unit ---- */
 
+static void resume_unit(struct service_resource *s, const struct systemd_unit_state *state)
+{
+        const char *why = why_no_longer_frozen(s, state);
+
+        s->frozen = false;
+        if (why)
+                resource_report(&s->r, RESOURCE_EV_START_FAILED, "%s %s", s->r.config.service.unit, why);
+        else
+                send_unit_command(s, SYSTEMD_THAW);
+}
+
+static void handle_unit_state_while_frozen(struct service_resource *s, const struct systemd_unit_state *state)
+{
+        const char *why = why_no_longer_frozen(s, state);
+
+        if (!why)
+                return;
+        s->frozen = false;
+        resource_report(&s->r, RESOURCE_EV_FAILED, "%s", why);
+}
+
+/* Reports that a stuck unit does not run, and tries the only remedy short of a reboot. */
+static void report_stuck_unit(struct service_resource *s, enum resource_event event)
+{
+        release_shutdown_lock(s);
+        systemd_unit_request_unload(s->unit);
+        loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+        resource_report(&s->r, event, "%s", "");
+}
+
 static void handle_unit_state_while_starting(struct service_resource *s,
                                              const struct systemd_unit_state *state)
 {
@@ -232,8 +286,13 @@ static void handle_unit_state_while_starting(struct service_resource *s,
 
         if (!s->command_answered)
                 return;
-        if (is_unit_up(state)) {
+        if (is_unit_up(state) && state->frozen) {
+                /* systemd thaws no unit that has a job, and a start job does not thaw an active unit. */
+                if (s->last_command == SYSTEMD_START && !state->job[0])
+                        send_unit_command(s, SYSTEMD_THAW);
+        } else if (is_unit_up(state)) {
                 acquire_shutdown_lock(s);
+                systemd_unit_query_load_state(s->unit); /* for `has_watchdog` */
                 resource_report(r, RESOURCE_EV_STARTED, "%s", "");
         } else if (is_unit_down(state)) {
                 resource_report(
@@ -247,8 +306,11 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
                                              const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
+        bool stop_has_ended = s->last_command == SYSTEMD_STOP && s->command_answered && !state->job[0];
 
-        if (is_unit_down(state))
+        if (s->stuck)
+                report_stuck_unit(s, RESOURCE_EV_STOPPED);
+        else if (is_unit_down(state))
                 resource_report(r, RESOURCE_EV_STOPPED, "%s",
                                 s->command_sent && s->last_command == SYSTEMD_KILL
                                         ? "had to be killed, because it did not stop normally"
@@ -258,9 +320,11 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
                  * stop. */
                 return;
         else if (!s->command_sent)
-                send_unit_command(s, s->may_be_frozen ? SYSTEMD_THAW : SYSTEMD_STOP);
-        else if (s->last_command == SYSTEMD_STOP && s->command_answered && !state->job[0] &&
-                 is_unit_up(state))
+                send_unit_command(s, state->frozen ? SYSTEMD_THAW : SYSTEMD_STOP);
+        else if (stop_has_ended && state->frozen && !is_unit_up(state))
+                /* The main process has died, and systemd will never thaw the others. */
+                send_unit_command(s, SYSTEMD_KILL);
+        else if (stop_has_ended && is_unit_up(state))
                 resource_report(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
                                 r->config.service.unit, state->active,
                                 s->stop_error[0] ? s->stop_error
@@ -279,9 +343,10 @@ static void handle_unit_state_while_started(struct service_resource *s,
 {
         struct resource *r = &s->r;
         bool was_stable = s->unstable_since.us == 0, was_up = s->up;
+        bool frozen_externally = state->frozen && r->freeze_state == RESOURCE_THAWED && !s->freezer_busy;
         instant now = instant_now();
 
-        s->up = is_unit_up(state);
+        s->up = is_unit_up(state) && !frozen_externally;
         if (is_unit_down(state) && s->stopped_externally)
                 return;
         s->stopped_externally =
@@ -295,7 +360,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 s->unstable_since = was_stable ? now : s->unstable_since;
                 return;
         }
-        if (is_unit_down(state)) {
+        if (is_unit_down(state) || s->stuck) {
                 resource_report(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.service.unit,
                                 state->active);
                 return;
@@ -307,8 +372,11 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 resource_set_timeout(r, required_stable_uptime(r));
                 return;
         }
+        s->frozen_externally = frozen_externally;
+        if (frozen_externally)
+                loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
         text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.service.unit, state->active,
-                    state->sub);
+                    frozen_externally ? "frozen outside of haven" : state->sub);
         if (was_stable)
                 s->unstable_since = now;
         else if (!was_up)
@@ -322,9 +390,9 @@ static void handle_unit_state_while_stopped(struct service_resource *s,
                                             const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
-        bool runs = is_unit_up(state) || !strcmp(state->active, "activating");
+        bool runs = !s->stuck && (is_unit_up(state) || !strcmp(state->active, "activating"));
 
-        if (r->stray && is_unit_down(state))
+        if (r->stray && (is_unit_down(state) || s->stuck))
                 resource_report(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.service.unit, state->active);
         else if (!r->stray && runs)
                 resource_report(r, RESOURCE_EV_STRAY, "%s is %s", r->config.service.unit, state->active);
@@ -337,14 +405,21 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
 
         s->running = !strcmp(state->sub, "running");
         s->exited = !strcmp(state->sub, "exited");
-        s->may_be_frozen = s->may_be_frozen && !is_unit_down(state);
+        s->stuck = is_unit_stuck(s, state);
+        if (s->frozen && (r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED)) {
+                (r->state == RESOURCE_STARTING ? resume_unit : handle_unit_state_while_frozen)(s, state);
+                return;
+        }
+        s->active_since = state->active_since;
         switch (r->state) {
         case RESOURCE_STARTING: handle_unit_state_while_starting(s, state); break;
         case RESOURCE_STARTED: handle_unit_state_while_started(s, state); break;
         case RESOURCE_STOPPING: handle_unit_state_while_stopping(s, state); break;
         case RESOURCE_STOPPED: handle_unit_state_while_stopped(s, state); break;
         case RESOURCE_PROBING:
-                if (is_unit_up(state)) {
+                if (s->stuck) {
+                        report_stuck_unit(s, RESOURCE_EV_FOUND_STOPPED);
+                } else if (is_unit_up(state)) {
                         acquire_shutdown_lock(s);
                         resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
                 } else {
@@ -522,8 +597,8 @@ static bool on_unstable_period_end(struct service_resource *s)
                 r->text[0] = '\0';
                 resource_report(
                         r, RESOURCE_EV_INFO,
-                        "%s was restarted %s ago outside of haven, for example by systemd or an administrator",
-                        r->config.service.unit, time);
+                        "%s was %s %s ago outside of haven, for example by systemd or an administrator",
+                        r->config.service.unit, s->frozen_externally ? "briefly frozen" : "restarted", time);
                 return true;
         }
         text_copy(why, sizeof(why), r->text);
@@ -557,7 +632,6 @@ static int service_resource_init(struct resource *r)
         struct service_resource *s = as_service_resource(r);
 
         s->shutdown_lock_fd = -1;
-        s->may_be_frozen = true;
         s->freeze_blocker = resource_systemd_freeze_blocker(world->setup.cgroup_root);
         s->readiness = (struct readiness_check){.subject = "the systemd unit",
                                                 .interval = LOAD_STATE_QUERY_INTERVAL};

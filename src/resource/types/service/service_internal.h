@@ -24,18 +24,19 @@ struct service_resource {
         instant unstable_since;
         bool up; /* The systemd unit was active at the last query. Used only while `unstable_since` is set. */
         bool stopped_externally; /* The systemd unit was stopped outside haven, and no job is starting it. */
+        bool frozen_externally;  /* The unit was frozen outside haven when it was last seen not up. */
         /* The descriptor of the file whose lock keeps the unit running at system shutdown
          * (systemd_unit_delay_shutdown()), or -1. */
         int shutdown_lock_fd;
         /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
         bool external_job_seen;
         bool running; /* At the last query, the unit was a service with a running process. */
-        /* The systemd unit might be frozen, and must then be thawed before it can be stopped. Initially true,
-         * because the unit may have been frozen before haven-core restarted. */
-        bool may_be_frozen;
-        bool freezer_busy; /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
-        bool frozen;       /* haven has frozen the systemd unit, so the next start only thaws it. */
-        bool exited;       /* At the last query, the unit was active although its process had exited. */
+        /* At the last query, the unit had died while it was frozen, and systemd refused every job for it. */
+        bool stuck;
+        uint64_t active_since; /* From the last query before haven froze the unit. */
+        bool freezer_busy;     /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
+        bool frozen;           /* haven has frozen the systemd unit, so the next start only thaws it. */
+        bool exited;           /* At the last query, the unit was active although its process had exited. */
         const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
         struct readiness_check readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */

@@ -86,6 +86,8 @@ static void disconnect_bus(struct systemd_bus *b, int error)
         b->watch = NULL;
         for (struct systemd_unit *u = b->units; u; u = u->next) {
                 u->property_match = b->lib.sd_bus_slot_unref(u->property_match);
+                u->freezer_query = b->lib.sd_bus_slot_unref(u->freezer_query);
+                u->timestamp_query = b->lib.sd_bus_slot_unref(u->timestamp_query);
                 u->state_query = b->lib.sd_bus_slot_unref(u->state_query);
                 u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
                 u->call = b->lib.sd_bus_slot_unref(u->call);
@@ -172,10 +174,36 @@ int systemd_bus_subscribe_to_unit(struct systemd_unit *u)
                                                 on_properties_changed, NULL, u);
 }
 
-/* Asks systemd to send signals about jobs and units. systemd sends them only while at least one client has
- * subscribed. */
+/* Distributions decorate the version, as in "257.13-1~deb13u1" or "v245.4-1.fc32". */
+static int on_version_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_bus *b = user;
+        const char *version;
+        char *end;
+
+        (void)ret_error;
+        if (b->lib.sd_bus_message_get_error(m) || b->lib.sd_bus_message_read(m, "v", "s", &version) <= 0)
+                return 0;
+        b->major = (unsigned)strtoul(version + (version[0] == 'v'), &end, 10);
+        b->minor = *end == '.' ? (unsigned)strtoul(end + 1, NULL, 10) : 0;
+        return 0;
+}
+
+bool systemd_bus_has_version(const struct systemd_bus *b, unsigned major, unsigned minor)
+{
+        return b->major > major || (b->major == major && b->minor >= minor);
+}
+
+/* Asks systemd for its version, and to send signals about jobs and units. systemd sends them only while at
+ * least one client has subscribed. */
 static int subscribe_to_manager(struct systemd_bus *b)
 {
+        int r = b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                PROPERTIES_INTERFACE, "Get", on_version_reply, b, "ss",
+                                                MANAGER_INTERFACE, "Version");
+
+        if (r < 0)
+                return r;
         return b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
                                                MANAGER_INTERFACE, "Subscribe", NULL, NULL, NULL);
 }

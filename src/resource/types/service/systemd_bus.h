@@ -14,6 +14,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <uv.h>
 
 struct systemd_bus;
@@ -33,6 +34,9 @@ struct systemd_unit_state {
         const char *active; /* ActiveState: active, inactive, activating, ... */
         const char *sub;    /* SubState: running, auto-restart, ... */
         const char *job;    /* The type of the queued job (start, stop, restart, ...), or "". */
+        bool frozen;        /* FreezerState says that the unit is frozen or being frozen. */
+        /* ActiveEnterTimestampMonotonic, which changes whenever the unit is restarted. */
+        uint64_t active_since;
 };
 
 enum systemd_error {
@@ -99,5 +103,10 @@ int systemd_unit_query_load_state(struct systemd_unit *u);
  * The companion unit is harmless once haven no longer manages the unit, because no process holds the lock
  * then. */
 void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock);
+/* Lets systemd unload a unit that is down, and so forget its state. That has no effect while another loaded
+ * unit refers to this one. The lock of systemd_unit_delay_shutdown() must have been released. */
+void systemd_unit_request_unload(struct systemd_unit *u);
+/* Returns whether systemd is known to have this version or a later one. */
+bool systemd_bus_has_version(const struct systemd_bus *b, unsigned major, unsigned minor);
 /* Returns the reason why systemd is currently unreachable, or "" while it responds. */
 const char *systemd_bus_last_error(const struct systemd_bus *b);

@@ -21,6 +21,7 @@ struct systemd_bus {
         struct loop_timer *timer; /* For sd-bus's timeouts, or the next connection attempt. */
         bool was_connected;       /* A connection has been established at least once. */
         bool processing;
+        unsigned major, minor; /* The version of systemd; 0 if unknown. */
         struct systemd_unit *units;
         /* The cursor of a loop that invokes a callback for every unit: the next unit to visit.
          * systemd_unit_free() advances this pointer if a callback frees that unit. */
@@ -34,7 +35,10 @@ struct systemd_unit {
         const struct systemd_unit_callbacks *events;
         void *user;
         sd_bus_slot *property_match;
-        sd_bus_slot *state_query;
+        /* A query of the state consists of three requests, which systemd answers in this order. The first two
+         * replies are collected in `state`. */
+        sd_bus_slot *freezer_query, *timestamp_query, *state_query;
+        struct systemd_unit_state state;
         bool query_again; /* Another query was requested while one was in progress. */
         sd_bus_slot *load_query;
         sd_bus_slot *call;

@@ -45,6 +45,8 @@ void systemd_unit_free(struct systemd_unit *u)
                 return;
         if (u->b->lib.handle) {
                 u->b->lib.sd_bus_slot_unref(u->property_match);
+                u->b->lib.sd_bus_slot_unref(u->freezer_query);
+                u->b->lib.sd_bus_slot_unref(u->timestamp_query);
                 u->b->lib.sd_bus_slot_unref(u->state_query);
                 u->b->lib.sd_bus_slot_unref(u->load_query);
                 u->b->lib.sd_bus_slot_unref(u->call);
@@ -142,10 +144,33 @@ static bool is_access_denied(const struct systemd_bus *b, sd_bus_message *m)
         return e && e->name && strcmp(e->name, "org.freedesktop.DBus.Error.AccessDenied") == 0;
 }
 
+/* Before version 246, systemd has no FreezerState, and replies with an error. */
+static int on_freezer_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const char *freezer;
+
+        (void)ret_error;
+        if (!u->b->lib.sd_bus_message_get_error(m) &&
+            u->b->lib.sd_bus_message_read(m, "v", "s", &freezer) > 0)
+                u->state.frozen = strcmp(freezer, "running") != 0 && strcmp(freezer, "thawing") != 0;
+        return 0;
+}
+
+static int on_timestamp_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+
+        (void)ret_error;
+        if (!u->b->lib.sd_bus_message_get_error(m))
+                u->b->lib.sd_bus_message_read(m, "v", "t", &u->state.active_since);
+        return 0;
+}
+
 static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct systemd_unit *u = user;
-        struct systemd_unit_state state;
+        struct systemd_unit_state state = u->state;
         const char *id, *about, *load, *follows, *path, *job_path, *text;
         enum systemd_error error;
         uint32_t job;
@@ -174,12 +199,14 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
                 return 0;
         }
         r = store_unit_identity(u, id, path);
-        if (r > 0)
-                r = systemd_bus_subscribe_to_unit(u);
-        /* If systemd_bus_subscribe_to_unit() has just subscribed to the unit's signals, query the state
-         * again, because a change just before the subscription would otherwise be missed. Also send a query
-         * that was requested while this one was in progress. */
-        if (r > 0 || u->query_again)
+        /* The state is incomplete if the unit's properties were not requested from its present path. The new
+         * query also finds a change that happened before the subscription. */
+        if (r > 0) {
+                systemd_bus_subscribe_to_unit(u);
+                systemd_unit_query_state(u);
+                return 0;
+        }
+        if (u->query_again)
                 systemd_unit_query_state(u);
         u->events->on_state(u->user, &state);
         return 0;
@@ -261,6 +288,26 @@ static int handle_send_result(struct systemd_bus *b, int r)
         return 0;
 }
 
+static int query_property(struct systemd_unit *u, sd_bus_slot **slot, const char *name,
+                          sd_bus_message_handler_t on_reply)
+{
+        struct systemd_bus *b = u->b;
+
+        *slot = b->lib.sd_bus_slot_unref(*slot);
+        if (!u->path)
+                return 0;
+        return b->lib.sd_bus_call_method_async(b->bus, slot, SYSTEMD_BUS_NAME, u->path, PROPERTIES_INTERFACE,
+                                               "Get", on_reply, u, "ss", UNIT_INTERFACE, name);
+}
+
+/* Clears the unit's failure, and the count of starts that StartLimitBurst= limits. */
+static int reset_unit_failure(struct systemd_unit *u)
+{
+        return u->b->lib.sd_bus_call_method_async(u->b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                  MANAGER_INTERFACE, "ResetFailedUnit", NULL, NULL, "s",
+                                                  u->name);
+}
+
 int systemd_unit_query_state(struct systemd_unit *u)
 {
         struct systemd_bus *b = u->b;
@@ -272,10 +319,16 @@ int systemd_unit_query_state(struct systemd_unit *u)
         u->query_again = u->state_query != NULL;
         if (u->state_query)
                 return 0;
-        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->state_query,
-                                                                     SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                                     MANAGER_INTERFACE, "ListUnitsByNames",
-                                                                     on_state_reply, u, "as", 1, u->name));
+        u->state = (struct systemd_unit_state){0};
+        r = query_property(u, &u->freezer_query, "FreezerState", on_freezer_reply);
+        if (r >= 0)
+                r = query_property(u, &u->timestamp_query, "ActiveEnterTimestampMonotonic",
+                                   on_timestamp_reply);
+        if (r >= 0)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->state_query, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE, "ListUnitsByNames", on_state_reply, u,
+                                                    "as", 1, u->name);
+        return handle_send_result(b, r);
 }
 
 int systemd_unit_query_load_state(struct systemd_unit *u)
@@ -307,6 +360,10 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
                 return r;
         u->call = b->lib.sd_bus_slot_unref(u->call);
         u->command = order;
+        /* haven limits the rate of its own attempts. If systemd counted them too, it would refuse a start that
+         * could succeed. */
+        if (order == SYSTEMD_START)
+                reset_unit_failure(u);
         if (order == SYSTEMD_KILL)
                 r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
                                                     MANAGER_INTERFACE, "KillUnit", on_command_reply, u, "ssi",
@@ -377,4 +434,18 @@ void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
                 "ExecStop", "a(sasb)", 1, FLOCK_PATH, 4, FLOCK_PATH, "--shared", lock, "/bin/true", 1,
                 0));
         /* clang-format on */
+}
+
+void systemd_unit_request_unload(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+        char name[SHUTDOWN_DELAY_UNIT_NAME_SIZE];
+
+        if (!b->bus)
+                return;
+        /* The unit that delays the shutdown refers to this one. */
+        format_shutdown_delay_unit_name(u, name);
+        b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE,
+                                        "StopUnit", NULL, NULL, "ss", name, "replace");
+        handle_send_result(b, reset_unit_failure(u));
 }

@@ -115,6 +115,15 @@ static int read_service_type(struct property_parser *p)
         return r;
 }
 
+static int read_watchdog(struct property_parser *p)
+{
+        uint64_t timeout = 0;
+        int r = p->lib->sd_bus_message_read(p->m, "t", &timeout);
+
+        p->command->has_watchdog = timeout != 0 && timeout != UINT64_MAX;
+        return r;
+}
+
 static const char *find_freeze_blocker(const struct property_parser *p)
 {
         if (!p->has_can_freeze)
@@ -135,6 +144,7 @@ static const struct property {
         {"BindsTo", "as", read_dependencies},
         {"CanFreeze", "b", read_can_freeze},
         {"Type", "s", read_service_type},
+        {"WatchdogUSec", "t", read_watchdog},
         {"User", "s", read_user},
         {"DynamicUser", "b", read_dynamic_user},
         {"RootDirectory", "s", read_root_directory},

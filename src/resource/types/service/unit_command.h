@@ -16,6 +16,7 @@ struct unit_command {
         char user[LOGIN_NAME_MAX];
         /* Another command, service or mount starts first, and might provide the program. */
         bool has_preparation;
+        bool has_watchdog;          /* The unit has WatchdogSec=. systemd reveals that only after a start. */
         const char *freeze_blocker; /* Why systemd cannot freeze the unit's processes, or NULL. */
 };
 
