@@ -356,7 +356,8 @@ The quarantine is in the directory _.haven_ next to the mirrored directory, or i
 *haven files* lists the files, which are never removed automatically.
 
 The problem *mirror-files-quarantined* lasts until the last file is restored, discarded or deleted manually. These commands do not reach a
-receiver. A node that has no space to quarantine a file leaves the file in place, and reports the change as failed.
+receiver. A node that has no space to quarantine a file leaves the file in place, and reports the change as failed. The quarantine of a
+receiver is reported as *mirror-receiver-warning* until you empty it on the receiver.
 
 # VERIFICATION
 
@@ -365,6 +366,8 @@ with these checksums and repairs mismatches. Files that are being written are sk
 
 *haven mirror verify* runs the same check at full speed on one node after another, but not on receivers, and repairs only with *--repair*.
 The exit status is 0 only if every node was verified, no difference remains, and no node skips files at or below _PATH_ (see *LIMITS*).
+A file that cannot be opened or read is listed with the state *unverified*, and makes the command fail. A file that is being written has no
+checksum yet, and is only counted as skipped.
 
 With *--json*, each object has the members *node* and *type*. An object of type *file* also has *path*, *state*,
 *reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*, *compared*
@@ -474,7 +477,8 @@ A file that is truncated and rewritten can be replicated while it is incomplete.
 it.
 
 At most 64 extended attributes and ACLs of a file are replicated, with 32 KiB in all, and none if their names exceed 8 KiB. This is not
-reported.
+reported. If a replica's file system does not support an attribute, the file is stored without it, and *haven health* reports
+*mirror-attributes-unsupported*. The next full scan adds the attribute once the file system supports it.
 
 File flags (*chattr*(1)) are not replicated. If the immutable or append-only flag keeps a replica from applying a change, haven removes the
 flag on that replica and logs a warning.

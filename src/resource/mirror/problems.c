@@ -51,6 +51,17 @@ void mirror_problem_clear(const char *code)
         pthread_mutex_unlock(&active_problems.lock);
 }
 
+bool mirror_problem_get(const char *code, char *cause, size_t size)
+{
+        pthread_mutex_lock(&active_problems.lock);
+        size_t i = find_problem(code);
+        bool found = i < active_problems.count;
+        if (found)
+                text_copy(cause, size, active_problems.problem[i].cause);
+        pthread_mutex_unlock(&active_problems.lock);
+        return found;
+}
+
 void mirror_problems_report(struct mirror_status *s)
 {
         pthread_mutex_lock(&active_problems.lock);

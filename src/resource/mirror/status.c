@@ -53,13 +53,8 @@ static void add_replica_status(struct mirror_status *s)
 
 /* Reports a connected receiver that has old files. A receiver without an error may lag by the setting `loss`,
  * and may take any time for its first synchronization. */
-static void report_stalled_receiver(void)
+static void report_stalled_receiver(const struct connected_replica *r, size_t n)
 {
-        struct connected_replica r[SERVER_REPLICAS_MAX];
-        size_t n = mirror_main.running_role == MIRROR_GOAL_PRIMARY
-                           ? mirror_server_get_replicas(mirror_main.mirror.server, r)
-                           : 0;
-
         for (size_t i = 0; i < n; i++) {
                 int64_t lag = age_ms(r[i].caught_up_ms);
                 bool late = lag > RECEIVER_STALLED_AFTER_MS && lag > mirror_main.desired.loss_ms;
@@ -72,6 +67,23 @@ static void report_stalled_receiver(void)
                 return;
         }
         mirror_problem_clear("mirror-receiver-stalled");
+}
+
+static void report_receivers(void)
+{
+        struct connected_replica r[SERVER_REPLICAS_MAX];
+        size_t n = mirror_main.running_role == MIRROR_GOAL_PRIMARY
+                           ? mirror_server_get_replicas(mirror_main.mirror.server, r)
+                           : 0;
+
+        report_stalled_receiver(r, n);
+        for (size_t i = 0; i < n; i++)
+                if (r[i].is_external && r[i].warning[0]) {
+                        mirror_problem_set("mirror-receiver-warning", "receiver %s: %s", r[i].node,
+                                           r[i].warning);
+                        return;
+                }
+        mirror_problem_clear("mirror-receiver-warning");
 }
 
 static void report_omitted_paths(void)
@@ -105,12 +117,12 @@ static void report_quarantined_files(void)
         int error = trash_walk_quarantine(tree, "", count_quarantined_file, &count);
         if (count > 0)
                 mirror_problem_set(
-                        "mirror-files-quarantined",
+                        MIRROR_PROBLEM_QUARANTINED,
                         "%s%zu quarantined file%s in %s/aside might have data that the primary lacks",
                         count == QUARANTINE_COUNT_MAX ? "at least " : "", count, count > 1 ? "s" : "",
                         tree->work_path);
         else if (!error)
-                mirror_problem_clear("mirror-files-quarantined");
+                mirror_problem_clear(MIRROR_PROBLEM_QUARANTINED);
 }
 
 /* Appends the total number of paths that are not replicated to `notice`, which itself names only one such
@@ -175,7 +187,7 @@ void mirror_send_status(void)
         if (mirror_main.running_role == MIRROR_GOAL_PRIMARY)
                 add_replica_status(&s);
         attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);
-        report_stalled_receiver();
+        report_receivers();
         report_omitted_paths();
         report_quarantined_files();
         mirror_problems_report(&s);

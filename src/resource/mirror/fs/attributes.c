@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -22,6 +23,8 @@
 #define REPORTED_FILES_MAX 1000
 
 static enum mirror_security security_mode;
+/* The file system has refused an attribute: at all, and since the last full scan began. */
+static atomic_bool refused, refused_in_scan;
 
 void attributes_set_security_mode(enum mirror_security mode)
 {
@@ -140,14 +143,51 @@ bool attributes_recheck(int fd, const char *dir, const char *name, const struct 
         return differs;
 }
 
+void attributes_report_unsupported(const char *name)
+{
+        refused_in_scan = refused = true;
+        mirror_problem_set(MIRROR_PROBLEM_UNSUPPORTED,
+                           "files lack the attribute %s, because this node's file system does not support it",
+                           name);
+}
+
+void attributes_scan_begin(void)
+{
+        refused_in_scan = false;
+}
+
+void attributes_scan_end(void)
+{
+        refused = refused_in_scan;
+        if (!refused)
+                mirror_problem_clear(MIRROR_PROBLEM_UNSUPPORTED);
+}
+
+void attributes_retry(int fd, const char *name, const struct item *published)
+{
+        if (published->extra_size == 0 || (published->type != ITEM_FILE && published->type != ITEM_DIRECTORY))
+                return;
+        struct item is = {.type = published->type};
+        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        if (file == -1)
+                return;
+        if (tree_get_xattrs(file, &is.extra, &is.extra_size) == 0) {
+                attributes_ignore_local_labels(published, &is);
+                if (!has_same_xattrs(published, &is))
+                        (void)tree_set_xattrs(file, published->extra, published->extra_size);
+        }
+        item_destroy(&is);
+        close(file);
+}
+
 bool attributes_has_unreplicated(void)
 {
-        return backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) > 0;
+        return refused || backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) > 0;
 }
 
 void attributes_update_problem(bool is_primary)
 {
-        if (is_primary && attributes_has_unreplicated())
+        if (is_primary && backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) > 0)
                 mirror_problem_set(
                         PROBLEM_CODE,
                         "files have security attributes, such as SELinux labels or Samba ACLs, that the replicas do not receive");

@@ -33,6 +33,14 @@ void attributes_report_unreplicated_fd(int file, const char *dir, const char *na
  * updated item, which the caller must release. */
 bool attributes_recheck(int fd, const char *dir, const char *name, const struct item *known,
                         struct item *ret_item);
+/* Raises the problem mirror-attributes-unsupported, because the file system has refused the attribute `name`.
+ * The problem lasts until a whole scan, between the next two functions, has passed without a refusal. */
+void attributes_report_unsupported(const char *name);
+void attributes_scan_begin(void);
+void attributes_scan_end(void);
+/* Sets the extended attributes of a replica's unchanged entry again if they differ from those in `published`.
+ * The file system may have refused one of them. */
+void attributes_retry(int fd, const char *name, const struct item *published);
 /* Returns true if any file is known to have an attribute that is not replicated. */
 bool attributes_has_unreplicated(void);
 /* Raises or clears the problem mirror-attributes-not-replicated. */

@@ -450,8 +450,11 @@ int tree_set_xattrs(int fd, const uint8_t *extra, size_t size)
                 if (at + n + 2 + length > size ||
                     (!is_replicated_xattr(name) && !attributes_is_security(name)))
                         return -EBADMSG;
-                if (fsetxattr(fd, name, extra + at + n + 2, length, 0) == -1 && errno != EOPNOTSUPP)
-                        error = -errno;
+                int r = fsetxattr(fd, name, extra + at + n + 2, length, 0) == -1 ? -errno : 0;
+                if (r == -EOPNOTSUPP)
+                        attributes_report_unsupported(name);
+                else if (r)
+                        error = r;
                 at += n + 2 + length;
         }
         return error;

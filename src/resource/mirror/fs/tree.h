@@ -97,7 +97,7 @@ enum tree_command tree_consume_operator_command(const char *path);
  * Attributes that do not fit are omitted. Returns 0 or a negative errno; the caller frees `*ret_extra`. */
 int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size);
 /* Replaces the replicated extended attributes of the file. Returns 0 or the last error. Attributes that the
- * file system does not support (-EOPNOTSUPP) cause no error. */
+ * file system does not support cause no error, but a problem (attributes.h). */
 int tree_set_xattrs(int fd, const uint8_t *extra, size_t size);
 
 struct tree_xattr {

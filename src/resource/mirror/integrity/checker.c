@@ -134,17 +134,22 @@ static bool matches_manifest_row(const struct mirror_tree *t, int fd, const stru
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r)
 {
         static const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-        int at = r->ctime != 0 ? tree_open_directory(t, dir) : -1;
+        int at = r->ctime != 0 ? tree_open_directory(t, dir) : -ESTALE;
 
-        if (at < 0)
+        if (at < 0) {
+                errno = -at;
                 return -1;
+        }
         int fd = openat(at, r->name, flags | O_NOATIME);
         if (fd == -1 && errno == EPERM)
                 fd = openat(at, r->name, flags);
+        int error = fd == -1 ? errno : ESTALE;
         close(at);
-        if (fd == -1 || matches_manifest_row(t, fd, r))
+        if (fd != -1 && matches_manifest_row(t, fd, r))
                 return fd;
-        close(fd);
+        if (fd != -1)
+                close(fd);
+        errno = error;
         return -1;
 }
 
@@ -201,6 +206,15 @@ static bool is_media_error(int error)
                error == -ENODATA;
 }
 
+/* `error` is a negative errno or 0. Some errors only mean that the file has changed or the work was stopped. */
+static enum checker_result skip_file(struct checker *c, int error)
+{
+        bool changed = error == -ESTALE || error == -ENOENT || error == -ENOTDIR || error == -ELOOP;
+
+        c->read_error = changed || c->stopped ? 0 : -error;
+        return CHECKER_SKIPPED;
+}
+
 /* Compares the file with its recorded hash. A mismatch counts only if a second read gives the same result and
  * the file has not changed in the meantime. */
 static enum checker_result verify_hash(struct checker *c, int fd, const struct manifest_row *r,
@@ -215,7 +229,7 @@ static enum checker_result verify_hash(struct checker *c, int fd, const struct m
         if ((error && !is_media_error(error)) || checker_hash_file(c, fd, r->item.size, again) != error ||
             memcmp(again, d->found, MIRROR_HASH_SIZE) != 0 || fstat(fd, &st) == -1 ||
             !matches_manifest_row(&c->tree, fd, r))
-                return CHECKER_SKIPPED;
+                return skip_file(c, error);
         d->mtime = item_timespec_ns(&st.st_mtim);
         d->kind = error ? DAMAGE_UNREADABLE : damage_classify(fd);
         /* Disk corruption does not change the mtime. If the mtime differs, the manifest row may describe a
@@ -258,11 +272,11 @@ enum checker_result checker_verify_file(struct checker *c, const char *dir, cons
         *d = (struct damaged_file){
                 .inode = r->inode, .ctime = r->ctime, .size = r->item.size, .automatic = c->auto_repair};
         memcpy(d->recorded, r->item.hash, MIRROR_HASH_SIZE);
-        int fd = checker_report_progress(c, OPEN_COST_BYTES) && item_path_join(dir, r->name, d->path)
-                         ? checker_open_file(&c->tree, dir, r)
-                         : -1;
+        if (!checker_report_progress(c, OPEN_COST_BYTES) || !item_path_join(dir, r->name, d->path))
+                return skip_file(c, 0);
+        int fd = checker_open_file(&c->tree, dir, r);
         if (fd == -1)
-                return CHECKER_SKIPPED;
+                return skip_file(c, -errno);
         enum checker_result result = verify_hash(c, fd, r, d);
         close(fd);
         if (result == CHECKER_MISMATCH)

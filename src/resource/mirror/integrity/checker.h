@@ -17,6 +17,7 @@ struct checker {
         void *user;
         bool auto_repair; /* damage is repaired without an operator's request */
         bool stopped;
+        int read_error; /* after CHECKER_SKIPPED: the errno if the file could not be read, and otherwise 0 */
 
         struct mirror_tree tree;
         struct manifest *manifest;
@@ -28,7 +29,7 @@ struct checker {
 
 enum checker_result {
         CHECKER_INTACT,
-        CHECKER_SKIPPED, /* the file is being changed, or the work was stopped */
+        CHECKER_SKIPPED, /* the file is being changed or cannot be read, or the work was stopped */
         CHECKER_MISMATCH
 };
 
@@ -53,8 +54,8 @@ int checker_find_file(struct checker *c, const char *path, struct checker_cursor
  * CHECKER_MISMATCH. */
 enum checker_result checker_verify_file(struct checker *c, const char *dir, const struct manifest_row *r,
                                         struct damaged_file *ret_damage);
-/* Opens the file for reading. Returns -1 if that fails or the file's inode, ctime or size differs from the
- * manifest row `r`. */
+/* Opens the file for reading. Returns -1 and sets errno if that fails. errno is ESTALE if the file's inode, ctime or
+ * size differs from the manifest row `r`. */
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r);
 /* Hashes the first `size` bytes of the file, bypassing the page cache. Returns 0 or a negative errno. */
 int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

@@ -178,7 +178,7 @@ void proto_send_ready(struct channel *w)
 
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a)
 {
-        struct writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64 + PROTO_REASON_SIZE);
+        struct writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64 + 2 * PROTO_REASON_SIZE);
 
         writer_put_u64(to, a->after_version);
         writer_put_u8(to, a->full_listing);
@@ -187,6 +187,8 @@ void proto_send_changes_request(struct channel *w, const struct proto_changes_re
         writer_put_u64(to, a->position);
         writer_put_u32(to, a->inline_budget);
         encode_name(to, a->error);
+        if (a->warning[0])
+                encode_name(to, a->warning);
         channel_end_message(w);
 }
 
@@ -200,6 +202,7 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
         /* Release 0.1.0 does not send this field. */
         ret->inline_budget = reader_remaining(r) ? reader_get_u32(r) : 0;
         decode_optional_text(r, ret->error);
+        decode_optional_text(r, ret->warning);
         r->failed |= ret->after_version > INT64_MAX;
 }
 

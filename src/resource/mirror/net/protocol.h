@@ -97,8 +97,9 @@ struct proto_changes_request {
         uint32_t long_poll_ms; /* ms for which the primary may delay its reply to wait for changes */
         uint64_t unfinished;   /* number of entries that the replica has not applied yet */
         uint64_t position;     /* the version in the current timeline up to which the replica has caught up */
-        uint32_t inline_budget;        /* maximum total bytes of inline content in the reply */
-        char error[PROTO_REASON_SIZE]; /* why a change could not be applied, or ""; optional */
+        uint32_t inline_budget;          /* maximum total bytes of inline content in the reply */
+        char error[PROTO_REASON_SIZE];   /* why a change could not be applied, or ""; optional */
+        char warning[PROTO_REASON_SIZE]; /* a problem of the replica's files, or ""; optional */
 };
 struct proto_changes_end {
         /* All changes up to `version` have been sent. For each file that vanished up to the version

@@ -202,6 +202,7 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         r->has_final_reply = c->sent_final_reply;
         r->unfinished = a->unfinished;
         text_copy(r->error, sizeof(r->error), a->error);
+        text_copy(r->warning, sizeof(r->warning), a->warning);
         r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);
         for (int i = 0; i < VERSION_SAMPLES_MAX; i++) {
                 const struct version_sample *then = &c->server->samples[i];

@@ -41,6 +41,7 @@ struct connected_replica {
         uint64_t resolved_version;
         uint64_t unfinished;     /* number of entries that the replica has not applied yet */
         char error[256];         /* why the replica could not apply a change, or "" */
+        char warning[256];       /* a problem of the replica's files, or "" */
         int64_t last_request_ms; /* time of the last request (CLOCK_BOOTTIME) */
         int64_t caught_up_ms;    /* when the replica was last up to date; 0 if never */
         /* the replica has processed a reply that was sent after the stopping primary's final scan */

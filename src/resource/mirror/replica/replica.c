@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "resource/mirror/apply/symlink_order.h"
 #include "resource/mirror/integrity/repair.h"
+#include "resource/mirror/problems.h"
 #include "resource/mirror/replica/change_hook.h"
 #include "resource/mirror/trash/deletions.h"
 
@@ -314,6 +315,14 @@ static void update_lag_after_reply(struct mirror_replica *f, const struct proto_
                 f->received_ms = now;
 }
 
+/* The primary reports these problems for a receiver, which has no havend. */
+static void describe_problems(const struct mirror_replica *f, struct proto_changes_request *ask)
+{
+        text_copy(ask->error, sizeof(ask->error), f->applier.error_text);
+        if (!mirror_problem_get(MIRROR_PROBLEM_QUARANTINED, ask->warning, sizeof(ask->warning)))
+                (void)mirror_problem_get(MIRROR_PROBLEM_UNSUPPORTED, ask->warning, sizeof(ask->warning));
+}
+
 int replica_pull_changes(struct mirror_replica *f)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
@@ -337,7 +346,7 @@ int replica_pull_changes(struct mirror_replica *f)
         if (prefetch_is_due(&f->prefetch))
                 ask.long_poll_ms = 0;
         f->prefetch.announced = false;
-        text_copy(ask.error, sizeof(ask.error), f->applier.error_text);
+        describe_problems(f, &ask);
         proto_send_changes_request(f->channel, &ask);
         int error = channel_flush(f->channel);
         /* If the reply is late, the primary may have failed. Flush the applied changes to disk now, so that

@@ -21,6 +21,7 @@ struct verification {
         struct checker checker;
         int64_t reported_ms;
         uint64_t files, bytes, skipped;
+        uint64_t unread;   /* skipped files that could not be read */
         uint64_t unlisted; /* mismatches that did not fit into the list of damaged files */
         /* a JSON object for each file with a wrong checksum; its member "inode" identifies the file */
         json_t *mismatches;
@@ -67,6 +68,17 @@ static bool wait_for_full_comparison(struct verification *v, uint64_t *ret_missi
         return true;
 }
 
+static void report_unread_file(struct verification *v, const char *path)
+{
+        char reason[DAMAGE_REASON_SIZE];
+
+        text_format(reason, sizeof(reason), "was not verified, because it cannot be read: %s",
+                    strerror(v->checker.read_error));
+        json_t *row = json_pack("{s:s, s:s, s:b}", "state", "unverified", "reason", reason, "repaired", 0);
+        (void)send_row(v, "file", request_set_file_name(row, "path", path));
+        v->unread++;
+}
+
 /* Verifies one file against its checksum, counts the result, and frees the manifest row `r`. */
 static void verify_and_count_file(struct verification *v, const char *dir, struct manifest_row *r)
 {
@@ -77,6 +89,8 @@ static void verify_and_count_file(struct verification *v, const char *dir, struc
         v->files += result != CHECKER_SKIPPED;
         v->bytes += result != CHECKER_SKIPPED ? r->item.size : 0;
         manifest_row_destroy(r);
+        if (result == CHECKER_SKIPPED && v->checker.read_error)
+                report_unread_file(v, d.path);
         if (result != CHECKER_MISMATCH)
                 return;
         if (!damage_get(d.inode, &listed)) {
@@ -193,6 +207,9 @@ static void run_verification(struct verification *v)
         char omission[TREE_ERROR_SIZE];
         if (scan_describe_omissions(r->path, OMISSIONS_FOR_COMMANDS, omission, sizeof(omission)) > 0)
                 request_fail(r, "not all files were verified: %s", omission);
+        else if (v->unread > 0)
+                request_fail(r, "not all files were verified: %llu cannot be read",
+                             (unsigned long long)v->unread);
 }
 
 void request_handle_verify(struct mirror_request *r)

@@ -378,7 +378,11 @@ static void recheck_attributes(struct scan *l, int fd, const char *dir, const ch
 {
         struct item is;
 
-        if (l->timeline && !l->attributes_reviewed && attributes_recheck(fd, dir, name, &old->item, &is))
+        if (l->attributes_reviewed)
+                return;
+        if (!l->timeline)
+                attributes_retry(fd, name, &old->item);
+        else if (attributes_recheck(fd, dir, name, &old->item, &is))
                 record_change(l, dir, name, old, &is, st, old->ctime);
 }
 
@@ -663,6 +667,7 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
         backlog_pass_begin(BACKLOG_SCAN);
         backlog_pass_begin(BACKLOG_SQLITE_SIDECARS);
         l->attributes_reviewed &= !attributes_has_unreplicated();
+        attributes_scan_begin();
         bool first = manifest_is_empty(l->manifest);
         if (first)
                 manifest_set_bulk_load(l->manifest, true);
@@ -685,6 +690,7 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
         if (whole) {
                 backlog_pass_end(BACKLOG_SCAN);
                 backlog_pass_end(BACKLOG_SQLITE_SIDECARS);
+                attributes_scan_end();
         }
         l->attributes_reviewed |= whole;
         if (first)

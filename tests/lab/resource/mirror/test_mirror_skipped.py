@@ -1,5 +1,6 @@
 """Files that a mirror skips or cannot store never count as replicated."""
 import os
+import sys
 
 import pytest
 
@@ -10,6 +11,17 @@ from mirror_site import PATIENCE, WWW, Site
 
 PREPARE = "mkdir /mnt/www /mnt/disk; echo local >/mnt/file"
 MOUNTS = {"directory": ("uploads", "mount --bind /mnt/disk uploads"), "file": ("index.html", "mount --bind /mnt/file index.html")}
+# Denies access to the user 65534.
+ACL = "0x0200000001000600ffffffff02000000feff000004000400ffffffff10000400ffffffff20000400ffffffff"
+# Holds a write lease, as Samba does for a client, so that nobody else can open the file.
+LEASE = """
+import fcntl, signal, sys
+signal.signal(signal.SIGIO, signal.SIG_IGN)
+with open(sys.argv[1], "rb") as f:
+    fcntl.fcntl(f, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+    open("/mnt/leased", "w").close()
+    signal.pause()
+"""
 
 
 def site_with_uploads(cluster):
@@ -86,13 +98,58 @@ def test_mount_on_both_nodes_prevents_a_switchover_but_no_failover(cluster):
     s.c.wait_group("site", "beta", timeout=PATIENCE)
 
 
-def test_receiver_with_a_full_disk_is_a_problem(lab, cluster):
-    s = Site(cluster, settings="receivers = {web3}  loss = 10m")
+def test_verify_fails_for_a_file_that_it_cannot_open(cluster):
+    s = site_with_uploads(cluster)
+    wait_for(lambda: all(row["skipped"] == 0 for row in s.mirror_rows("alpha", "verify")), PATIENCE, "no file counts as being written")
+    alpha = s.c.machine("alpha")
+    holder = alpha.start("lease", sys.executable, "-c", LEASE, WWW + "/uploads/old")
+    wait_for(lambda: os.path.exists(alpha.path("/mnt/leased")), PATIENCE, holder.output)
+    done = s.mirror("alpha", "verify", check=False)
+    assert done.returncode == 1 and "alpha: %s/uploads/old was not verified" % WWW in done.stdout, done
+    assert "beta (replica)" in done.stdout
+    s.mirror("alpha", "verify", WWW + "/index.html")
+    holder.kill()
+    s.mirror("alpha", "verify")
+
+
+def test_attribute_that_the_replica_does_not_support_is_a_problem_until_it_is_stored(cluster):
+    s = Site(cluster, fs=("ext4", "btrfs"), prepare="mkdir /mnt/www; findmnt -t ext4 /mnt || mount -o remount,noacl /mnt")
+    s.sh("alpha", "echo secret >letter; setfattr -n system.posix_acl_access -v %s letter" % ACL)
+    s.mirror("alpha", "wait")
+    for _ in range(2):
+        assert "system.posix_acl_access" in health.wait_problem(s.c, "mirror-attributes-unsupported", node="beta")["cause"]
+        s.c["beta"].stop()
+        s.c["beta"].start()
+    health.wait_problem(s.c, "mirror-attributes-unsupported", node="beta")
+    s.sh("beta", "mount -o remount,acl /mnt")
+    wait_for(lambda: s.mirror("alpha", "verify", check=False).returncode == 0, PATIENCE, s.texts, 0.5)
+    health.wait_cleared(s.c, "mirror-attributes-unsupported")
+    assert ACL in s.sh("beta", "getfattr -e hex -n system.posix_acl_access letter")
+    assert not s.quarantined("beta")
+
+
+def start_receiver(lab, s, prepare=""):
     web3 = lab.add_node("web3")
     web3.add_disk("/mnt", mib=24)
-    web3.run("sh", "-ec", "mkdir /mnt/www; umask 077; cat >/mnt/mirror.conf", input=s.haven("alpha", "files", "--receiver", "web3").stdout)
+    web3.run("sh", "-ec", "mkdir /mnt/www; umask 077; cat >/mnt/mirror.conf\n" + prepare,
+             input=s.haven("alpha", "files", "--receiver", "web3").stdout)
     web3.start("receiver", os.path.join(os.path.dirname(haven_program()), "haven-mirror"), "-c", "/mnt/mirror.conf",
                "--state-dir", os.path.join(web3.directory, "state"))
+    return web3
+
+
+def test_quarantined_files_of_a_receiver_are_a_problem(lab, cluster):
+    s = Site(cluster, settings="receivers = {web3}")
+    web3 = start_receiver(lab, s, "echo local >/mnt/www/letter")
+    cause = health.wait_problem(s.c, "mirror-receiver-warning")["cause"]
+    assert "web3: 1 quarantined file in /mnt/.haven/www/aside" in cause
+    web3.run("sh", "-ec", "rm -r /mnt/.haven/www/aside/*")
+    health.wait_cleared(s.c, "mirror-receiver-warning")
+
+
+def test_receiver_with_a_full_disk_is_a_problem(lab, cluster):
+    s = Site(cluster, settings="receivers = {web3}  loss = 10m")
+    start_receiver(lab, s)
     s.sh("alpha", "yes | head -c 30M >release.tar")
     cause = health.wait_problem(s.c, "mirror-receiver-stalled")["cause"]
     assert "web3" in cause and "release.tar: No space left on device" in cause

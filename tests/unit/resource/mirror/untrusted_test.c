@@ -3,6 +3,7 @@
 #include "scene.h"
 
 #include "base/text.h"
+#include "resource/mirror/trash/dropped.h"
 #include "resource/mirror/trash/requests.h"
 #include "resource/mirror/trash/restore_entry.h"
 #include "resource/mirror/trash/trash.h"
@@ -15,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -218,6 +220,18 @@ static void greetings_keep_their_format(void **state)
         assert_true(!r.failed && !welcome.exclude[0]);
 }
 
+static void the_fork_check_keeps_its_bit(void **state)
+{
+        struct proto_hello hello = {
+                .node = "beta", .epoch = "7.1", .newest_timeline = 9, .features = PROTO_FEATURE_FORK_CHECK};
+
+        proto_send_hello(sender, &hello);
+        hello.features = 0;
+        struct reader r = expect_sample(OLD_HELLO "00000020");
+        proto_decode_hello(&r, &hello);
+        assert_true(!r.failed && hello.features == PROTO_FEATURE_FORK_CHECK);
+}
+
 static void check_entry(const char *sample, bool replaced)
 {
         struct reader r = expect_sample(sample);
@@ -271,6 +285,22 @@ static void texts_about_missing_files_are_optional(void **state)
                 proto_decode_changes_end(&r, &end);
                 assert_false(r.failed);
                 assert_string_equal(end.skipped_mount, old ? "" : "x");
+        }
+}
+
+static void the_warning_of_a_replica_is_optional(void **state)
+{
+        struct proto_changes_request ask = {
+                .after_version = 5, .unfinished = 1, .position = 4, .warning = "x"};
+
+        proto_send_changes_request(sender, &ask);
+        send_sample(OLD_CHANGES_REQUEST "0000");
+        for (int old = 0; old < 2; old++) {
+                struct reader r =
+                        expect_sample(old ? OLD_CHANGES_REQUEST "0000" : OLD_CHANGES_REQUEST "0000000178");
+                proto_decode_changes_request(&r, &ask);
+                assert_false(r.failed);
+                assert_string_equal(ask.warning, old ? "" : "x");
         }
 }
 
@@ -336,6 +366,83 @@ static void deleted_files_keep_their_format(void **state)
            "test \"$(stat -c '%a %u %g %Y' d/f) $(cat d/f) $(readlink d/l)\" = '640 1234 2345 1700000000 hi x'");
         assert_int_equal(status("d").st_uid, 1234);
         assert_int_equal(status("d/l").st_uid, 1234);
+}
+
+#define ASIDE      "../.haven/tree/aside"
+#define QUARANTINE "2023-11-14_22.13.20-version-3"
+
+/* Serves a recorded request, compares the rows of the reply with the array `rows`, and returns the error. The
+ * times of deletion are the files' ctimes, so only their presence is compared. */
+static const char *serve_sample(const char *request, const char *rows)
+{
+        static struct mirror_settings settings;
+        static struct mirror_request r;
+        json_t *arguments = json_loads(request, 0, NULL), *expected = json_loads(rows, 0, NULL),
+               *sent = json_array();
+        request_operation_fn *serve =
+                request_find_operation(json_string_value(json_object_get(arguments, "operation")));
+        char text[1024];
+        int ends[2];
+
+        assert_non_null(serve);
+        assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends), 0);
+        text_copy(settings.path, sizeof(settings.path), p.node[0].path);
+        r = (struct mirror_request){
+                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .fd = ends[0]};
+        serve(&r);
+        close(ends[0]);
+        for (ssize_t n; (n = recv(ends[1], text, sizeof(text), 0)) > 0;) {
+                json_t *message = json_loadb(text, (size_t)n, 0, NULL),
+                       *row = json_object_get(message, "row");
+
+                json_integer_set(json_object_get(row, "deleted"), 0);
+                json_integer_set(json_object_get(row, "deleted_ns"), 0);
+                json_array_append(sent, row);
+                json_decref(message);
+        }
+        close(ends[1]);
+        if (!json_equal(sent, expected))
+                fail_msg("%s", json_dumps(sent, 0));
+        json_decref(arguments);
+        json_decref(expected);
+        json_decref(sent);
+        return r.error;
+}
+
+static void requests_for_the_quarantine_keep_their_format(void **state)
+{
+        static const char quarantine[] =
+                "cd " ASIDE "; mkdir " QUARANTINE "; cd " QUARANTINE "; echo hi >f; touch -d @1700000000 f";
+        int trash = trash_open(&p.node[0].m.tree, true);
+
+        trash_dropped_add(trash, "large", 1700000000000000000, 7);
+        close(trash);
+        sh(0, quarantine);
+        assert_string_equal(
+                serve_sample("{\"operation\": \"quarantined\"}",
+                             "[{\"type\": \"file\", \"size\": 3, \"deleted\": 0, \"path\": \"f\"}]"),
+                "");
+        assert_string_equal(
+                serve_sample(
+                        "{\"operation\": \"deleted\", \"restore\": true, \"all\": true, \"parents\": true}",
+                        "[{\"type\": \"dropped\", \"mtime\": 7, \"path\": \"large\"},"
+                        " {\"type\": \"file\", \"size\": 3, \"deleted\": 0, \"deleted_ns\": 0, \"inode\": 0,"
+                        "  \"mtime\": 1700000000000000000, \"id\": \"" QUARANTINE "/f\", \"path\": \"f\"}]"),
+                "");
+        assert_non_null(
+                strstr(serve_sample("{\"operation\": \"restore-quarantined\", \"force\": true}", "[]"),
+                       "no node is the primary"));
+
+        assert_string_equal(serve_sample("{\"operation\": \"discard\", \"entries\": [{\"id\": \"" QUARANTINE
+                                         "/f\"}]}",
+                                         "[]"),
+                            "");
+        sh(0, "test ! -e " ASIDE "/" QUARANTINE);
+        sh(0, quarantine);
+        assert_string_equal(
+                serve_sample("{\"operation\": \"discard\"}", "[{\"state\": \"discarded\", \"path\": \"f\"}]"),
+                "");
+        sh(0, "test ! -e " ASIDE "/" QUARANTINE);
 }
 
 static void a_restore_does_not_give_away_what_takes_its_place(void **state)
@@ -464,10 +571,13 @@ int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(greetings_keep_their_format),
+                cmocka_unit_test(the_fork_check_keeps_its_bit),
                 cmocka_unit_test(entries_keep_their_format),
                 cmocka_unit_test(texts_about_missing_files_are_optional),
+                cmocka_unit_test(the_warning_of_a_replica_is_optional),
                 TEST(recorded_owners_precede_a_deleted_file),
                 TEST(deleted_files_keep_their_format),
+                TEST(requests_for_the_quarantine_keep_their_format),
                 TEST(a_restore_does_not_give_away_what_takes_its_place),
                 TEST(a_restore_links_only_the_file_that_it_has_created),
                 TEST(forged_deleted_files_are_quarantined),
