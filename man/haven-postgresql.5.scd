@@ -209,10 +209,13 @@ later. All nodes need *sync_replication_slots* and *hot_standby_feedback*. The f
 - A consumer receives a transaction only after all synchronous replicas have it, so a failover never discards a transaction that a consumer
   has received. In strict mode without a synchronous replica, consumers wait as commits do.
 - A switchover or failback waits until the target has a persistent copy of each slot. The wait is limited like that for a lagging replica
-  (*haven-databases*(5)). If the time runs out, the switchover is canceled, unless the primary's node is being shut down or put on standby.
+  (*haven-databases*(5)). If the time runs out, the switchover is canceled.
+- After *haven standby*, the primary keeps serving until the target has the copies or you run *haven online*. When the time has run out,
+  *haven health* reports *data-switchover-waiting*, and *haven standby --wait* fails. A shutdown of havend does not wait beyond that time,
+  and the lost slots are reported as *data-slot-lost*.
 - A returning replica joins the synchronous set when it has the copies, or after 30 s.
 - PostgreSQL can create a copy only while the consumer advances the slot. Until then, *haven health* reports *data-slot-missing*, and a
-  failover would lose the slot. The database need not have any writes.
+  failover would lose the slot. This also applies to a replica that was rewound or copied again. The database need not have any writes.
 - On a former primary, haven drops a slot that the new primary has, so that PostgreSQL can replace it with a copy. After a switchover, this
   works even while the consumer is stopped.
 

@@ -527,6 +527,10 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
         if (is_self(c, a->owner) && h.state < OWNERSHIP_STARTING && fencing_awaits_unfencing(c, g) &&
             !r->text[0])
                 set_reason(r, CODE_WAITING_FOR_STORAGE, "waiting for access to the storage (unfencing)");
+        if (!r->text[0] && h.state < OWNERSHIP_STARTING && a->from != NODE_NONE && a->from != a->owner &&
+            cluster_group_state_on_node(c, g, a->from, now) == GROUP_STARTED)
+                set_reason(r, CODE_NONE, "still running on %s, until %s is ready to take over",
+                           cluster_node_name(c, a->from), cluster_node_name(c, a->owner));
         return GROUP_STARTING;
 }
 

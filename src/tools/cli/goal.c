@@ -111,6 +111,18 @@ static void record_groups_on_node(struct goal *goal, const struct view *v)
                         text_copy(goal->groups_to_move[goal->groups_to_move_count++], NAME_SIZE, g->name);
 }
 
+/* Returns true and sets `text` if only an operator can make the group's switchover continue. */
+static bool explain_waiting_switchover(const struct view *v, const struct view_group *g, char *text)
+{
+        for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
+                if (strcmp(p->code, "data-switchover-waiting") == 0 && strcmp(p->group, g->name) == 0) {
+                        text_format(text, GOAL_TEXT_SIZE, "%s cannot move to %s yet: %s; see 'haven health'",
+                                    g->name, p->node, p->cause);
+                        return true;
+                }
+        return false;
+}
+
 static enum goal_state evaluate_node_standby(const struct goal *goal, const struct view *v,
                                              const struct view_node *n, char *text)
 {
@@ -125,6 +137,8 @@ static enum goal_state evaluate_node_standby(const struct goal *goal, const stru
                         return report_in_maintenance(g, text);
                 if (is_in_word_list(g->code, "stop-failed"))
                         return report_group_state(GOAL_NEEDS_OPERATOR, g, text);
+                if (explain_waiting_switchover(v, g, text))
+                        return GOAL_NEEDS_OPERATOR;
                 text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, n->name);
                 return GOAL_PENDING;
         }

@@ -57,8 +57,13 @@ static struct replica_placement get_replica_placement(const struct core *core, u
 
         if (a && a->owner == core->self && a->from != NODE_NONE && a->from != core->self &&
             cluster_group_state_on_node(core->cluster, group, a->from, instant_now()) == GROUP_STARTED &&
-            what_if_is_switchover(core->cluster, group, a->from))
+            what_if_is_switchover(core->cluster, group, a->from)) {
+                struct state_reason reason;
+
                 p.switchover = a->epoch;
+                p.primary_is_leaving =
+                        cluster_node_status(core->cluster, a->from, instant_now(), &reason) == NODE_LEAVING;
+        }
         if (!epoch_is_none(p.switchover) || (view && view->unresponsive))
                 p.has_alternative = has_failover_target(core, group);
         return p;

@@ -333,6 +333,12 @@ static void raise_enabled_group_problems(const struct core *core, int group, con
                         core, group, GROUP_FAILED,
                         &(struct state_reason){CODE_MARKED_FAILED, "failed on every node that could run it"},
                         to);
+        else if (g->replicated && state == GROUP_STARTING && reason.code == CODE_NONE && a &&
+                 a->from != NODE_NONE &&
+                 cluster_group_state_on_node(core->cluster, (uint8_t)group, a->from, to->now) ==
+                         GROUP_STARTED)
+                /* The primary serves while it waits for the target of a switchover. */
+                raise_replica_problems(core, group, a->from, to);
         else if (state != GROUP_STARTED)
                 raise_group_state_problem(core, group, state, &reason, to);
         else if (g->replicated && a)

@@ -625,7 +625,7 @@ static void database_resource_report_problems(struct resource *r, const struct p
         replica_health_report_problems(&as_database_resource(r)->health, r, &as_database_resource(r)->desired,
                                        to);
         hang_detector_report_problems(&as_database_resource(r)->hang, r, to);
-        replica_switchover_report_lag(r, to);
+        replica_switchover_report_problems(&as_database_resource(r)->switchover, r, to);
 }
 
 static bool database_is_catching_up(struct resource *r, struct engine_epoch epoch)

@@ -33,6 +33,7 @@ struct replica_placement {
         /* True if the group could run on another node without any restriction. This is computed only during a
          * switchover to this node or while the local server is unresponsive, and is false at other times. */
         bool has_alternative;
+        bool primary_is_leaving; /* havend is shutting down on the source of `switchover`. */
 };
 
 struct engine;

@@ -8,6 +8,9 @@
  * during a shutdown havend waits only that long for its groups to begin stopping. */
 #define CATCH_UP_TIMEOUT span_s(60)
 
+#define WAITING_FOR_SLOTS                                                                                    \
+        "the primary keeps serving, because this replica has no synchronized copy of a failover slot"
+
 /* Manual: A switchover was canceled because the replica did not catch up, and the replica is still
  * lagging. */
 static const struct problem_type replica_lagging = {
@@ -15,6 +18,13 @@ static const struct problem_type replica_lagging = {
         .severity = SEVERITY_WARNING,
         .remedy =
                 "let the replica catch up by resuming its replay, if paused, or by reducing the write load on the primary; then repeat 'haven move'",
+};
+
+static const struct problem_type switchover_waiting = {
+        .code = "data-switchover-waiting",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "fix the cause of data-slot-missing, or drop the slot on the primary; the switchover then continues. 'haven online NODE' for the primary's node cancels it",
 };
 
 void replica_switchover_set_placement(struct replica_switchover *s, const struct replica_placement *placement)
@@ -31,7 +41,8 @@ bool replica_switchover_must_wait(struct replica_switchover *s)
         return s->primary_is_waiting;
 }
 
-static void handle_catch_up_timeout(struct replica_switchover *s, struct resource *r, bool alternative)
+static void handle_catch_up_timeout(struct replica_switchover *s, struct resource *r,
+                                    const struct replica_placement *placement)
 {
         const struct data_observed_state *is = &resource_get_replica_view(r)->status;
         bool lacks_slots = is->awaits_slots && !is->behind;
@@ -40,12 +51,20 @@ static void handle_catch_up_timeout(struct replica_switchover *s, struct resourc
                         ? "has no synchronized copy of a failover slot, so the switchover is canceled; see 'haven health'"
                         : "did not catch up with the primary in time, so the switchover is canceled";
 
-        if (!alternative) {
+        /* Declining would stop a group whose node is in standby, so the primary is kept waiting instead. */
+        if (!placement->has_alternative && !placement->primary_is_leaving &&
+            (is->awaits_slots || s->waits_for_slots)) {
+                if (!s->waits_for_slots)
+                        resource_report(r, RESOURCE_EV_INFO, "%s", WAITING_FOR_SLOTS);
+                s->waits_for_slots = true;
+                return;
+        }
+        if (!placement->has_alternative) {
                 s->caught_up = true;
                 resource_report(
                         r, RESOURCE_EV_INFO,
                         "the switchover continues although the replica %s, because no other node can run the group",
-                        lacks_slots ? "lacks a failover slot" : "has not caught up");
+                        is->awaits_slots ? "lacks a failover slot" : "has not caught up");
                 return;
         }
         resource_report(r, RESOURCE_EV_INELIGIBLE, "%s", declined);
@@ -71,11 +90,14 @@ void replica_switchover_check_catch_up(struct replica_switchover *s, struct reso
         s->caught_up = epoch_equal(is->caught_up, s->epoch);
         if (!s->caught_up && s->primary_is_waiting &&
             span_between(s->since, instant_now()).us > span_min(r->config.start_timeout, CATCH_UP_TIMEOUT).us)
-                handle_catch_up_timeout(s, r, placement->has_alternative);
+                handle_catch_up_timeout(s, r, placement);
 }
 
-void replica_switchover_report_lag(const struct resource *r, const struct problem_sink *to)
+void replica_switchover_report_problems(const struct replica_switchover *s, const struct resource *r,
+                                        const struct problem_sink *to)
 {
+        if (s->waits_for_slots && !s->caught_up)
+                problem_raise(to, &switchover_waiting, "%s", WAITING_FOR_SLOTS);
         /* A missing slot has its own problem, data-slot-missing. */
         if (r->less_preferred && resource_get_replica_view(r)->status.behind)
                 problem_raise(

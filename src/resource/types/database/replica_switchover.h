@@ -4,7 +4,7 @@
  * changes without much lag, and the replica has a copy of each failover slot. If the replica does not catch up in time, the target node declines the group
  * (rule 16), which cancels the switchover. Until the replica has caught up, a failover then chooses this node
  * only if no better node is available. The exception is a group that no other node can run: its switchover
- * continues although the replica is lagging. */
+ * continues although the replica is lagging, but waits for the slots until the primary's node shuts down. */
 #pragma once
 
 #include "resource/engine/resource_ops.h"
@@ -15,6 +15,7 @@ struct replica_switchover {
         struct epoch epoch; /* The epoch of the switchover to this node, if there is one. */
         instant since;
         bool caught_up;          /* The replica has caught up, or the switchover proceeds regardless. */
+        bool waits_for_slots;    /* The time limit has passed and no longer applies. */
         bool primary_is_waiting; /* The old primary keeps serving until this replica has caught up. */
 };
 
@@ -28,5 +29,6 @@ bool replica_switchover_must_wait(struct replica_switchover *s);
  * that is waiting for the replica checks again. */
 void replica_switchover_check_catch_up(struct replica_switchover *s, struct resource *r,
                                        const struct replica_placement *placement);
-/* Raises the problem of a lagging replica. See `report_problems` in struct resource_ops. */
-void replica_switchover_report_lag(const struct resource *r, const struct problem_sink *to);
+/* Raises the problems of a lagging replica and of a waiting switchover. See `report_problems` in struct resource_ops. */
+void replica_switchover_report_problems(const struct replica_switchover *s, const struct resource *r,
+                                        const struct problem_sink *to);

@@ -26,6 +26,7 @@ CONTENTS = "select count(*), md5(string_agg(number::text, ',' order by number)) 
 CREATE_SLOT = "select pg_create_logical_replication_slot('feed', 'test_decoding', false, false, true)"
 CHANGES = "select count(*) from pg_logical_slot_get_changes('feed', null, null) where data like '%INSERT%'"
 COPY = "select count(*) from pg_replication_slots where synced and not temporary and invalidation_reason is null"
+USABLE = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary and invalidation_reason is null"
 
 
 class Publisher:
@@ -50,7 +51,7 @@ class Publisher:
 
     def wait_result(self, name, query, expected):
         wait_for(lambda: self.sql(name, query, check=False) == expected, WAIT,
-                 lambda: "%s on %s is %s, not %s" % (query, name, expected, self.sql(name, query, check=False)), 0.2)
+                 lambda: "%s on %s is %s; last seen: %s" % (query, name, expected, self.sql(name, query, check=False)), 0.2)
 
     def wait_synchronous(self, primary):
         """Until the group runs on that node, and every other node can take over."""
@@ -127,6 +128,20 @@ def test_consumers_wait_in_strict_mode_without_a_replica(request, lab):
     assert db.sql("alpha", "show synchronized_standby_slots") == "haven_beta"
 
 
+def test_failback_keeps_the_slot(request, lab):
+    """The slot that is left on the former primary is outdated, because the consumer has advanced in the meantime."""
+    db = Publisher(request, lab, failback="auto")
+    db.subscribe()
+    db.wait_copy()
+    db.c.power_cut("alpha")
+    db.wait_failover("alpha")
+    db.assert_subscriber_equals("beta")
+    db.c.power_on("alpha")
+    db.c.wait_group(GROUP, "alpha", timeout=WAIT)
+    assert db.sql("alpha", USABLE) == "reports"
+    db.assert_subscriber_equals("alpha")
+
+
 def test_slot_survives_restart_move_and_failback_of_an_idle_database(request, lab):
     db = Publisher(request, lab, failback="auto")
     db.subscribe()
@@ -170,6 +185,59 @@ def test_switchover_is_refused_while_the_target_cannot_copy_a_slot(request, lab)
     wait_cleared(db.c, "data-slot-missing")
     db.switch_over("beta")
     db.assert_subscriber_equals("beta")
+
+
+def test_standby_waits_for_the_slot_and_a_shutdown_reports_its_loss(request, lab):
+    db = Publisher(request, lab, words="start-timeout = 10s", settings={**SYNCHRONIZED, "sync_replication_slots": "off"})
+    db.subscribe()
+    started = db.sql("alpha", "select pg_postmaster_start_time()")
+
+    def hold(node):
+        done = db.c.haven("standby", node, "--wait", check=False, timeout=WAIT)
+        assert db.sql(node, "select pg_is_in_recovery()", USABLE, check=False).split() == ["f", "reports"]
+        assert done.returncode == 1 and "no synchronized copy of a failover slot" in done.stderr, done
+        db.assert_subscriber_equals(node)
+        status = db.c[node].status()
+        assert "still running on " + node in status["groups"][0]["text"]
+        assert not [p for p in status["problems"] + status["unconfirmed"] if p["severity"] == "service-down"]
+
+    hold("alpha")
+    db.c.haven("online", "alpha")
+    db.wait_synchronous("alpha")
+    wait_cleared(db.c, "data-switchover-waiting")
+    assert db.sql("alpha", "select pg_postmaster_start_time()") == started
+
+    hold("alpha")
+    db.sql("beta", "alter system set sync_replication_slots = on", "select pg_reload_conf()")
+    db.wait_synchronous("beta")
+    db.assert_subscriber_equals("beta")
+
+    db.c.haven("online", "alpha")
+    db.sql("alpha", "select pg_drop_replication_slot('reports')")
+    hold("beta")
+    db.c["beta"].stop()
+    db.wait_failover("beta")
+    assert wait_problem(db.c, "data-slot-lost", node="alpha")["cause"].endswith(": reports")
+
+
+def test_rewound_replica_without_the_slot_of_a_stopped_consumer_is_no_switchover_target(request, lab):
+    db = Publisher(request, lab, words="start-timeout = 10s")
+    db.subscribe()
+    db.wait_copy()
+    db.sql("reports", "alter subscription reports disable")
+    db.isolate("alpha")
+    db.sql("alpha", "set synchronous_commit = local", "create table discarded ()")
+    db.wait_failover("alpha")
+    db.sql("beta", "insert into haven_rows values (1)")
+    lab.heal()
+    db.wait_synchronous("beta")
+    assert db.sql("alpha", "select to_regclass('discarded')", COPY) == "0"
+    assert db.c.haven("move", GROUP, "alpha", check=False).returncode == 1
+    assert "reports (logical, not synchronized" in wait_problem(db.c, "data-slot-missing", node="alpha")["cause"]
+    db.sql("reports", "alter subscription reports enable")
+    wait_cleared(db.c, "data-slot-missing")
+    db.switch_over("alpha")
+    db.assert_subscriber_equals("alpha")
 
 
 def test_slot_without_failover_is_a_warning_before_and_a_problem_after_its_loss(request, lab):

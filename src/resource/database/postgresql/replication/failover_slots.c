@@ -223,7 +223,7 @@ static void inspect_replica(struct data_context *d)
         if (now >= replica.due && pg_may_replicate(d) && (pg->state.streaming || replica.due == 0)) {
                 compare_with_primary(d);
                 now = data_now_ms();
-                bool urgent = must_switchover_wait(now) ||
+                bool urgent = (must_switchover_wait(now) && now < replica.announced_at + URGENT_PERIOD_MS) ||
                               ((replica.missing || !replica.compared) && now < replica.urgent_until);
 
                 replica.due = now + (urgent ? URGENT_INTERVAL_MS : COMPARE_INTERVAL_MS);
