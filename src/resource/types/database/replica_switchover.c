@@ -20,6 +20,8 @@ static const struct problem_type replica_lagging = {
                 "let the replica catch up by resuming its replay, if paused, or by reducing the write load on the primary; then repeat 'haven move'",
 };
 
+/* Manual: A PostgreSQL primary keeps serving on a node in standby, because the target of the switchover lacks
+ * a failover slot. */
 static const struct problem_type switchover_waiting = {
         .code = "data-switchover-waiting",
         .severity = SEVERITY_WARNING,

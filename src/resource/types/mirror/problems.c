@@ -107,15 +107,19 @@ static const struct problem_type helper_problem_types[] = {
          .delay_s = 5,
          .remedy =
                  "set security-attributes = replicate in the mirror section; 'haven mirror list' shows the files"},
-        /* Manual: A mirror's manifest cannot be rebuilt, or was damaged again within 30 s of a rebuild. */
+        /* Manual: The file system of a replica does not support an extended attribute or ACL of a mirrored
+         * file. */
         {.code = "mirror-attributes-unsupported",
          .severity = SEVERITY_WARNING,
          .remedy =
                  "enable the attribute on that node's file system, for example with the mount option acl, or remove it from the files on the primary; a failover to that node would lose the attribute"},
+        /* Manual: A connected receiver has quarantined files, or its file system does not support an
+         * attribute. */
         {.code = "mirror-receiver-warning",
          .severity = SEVERITY_WARNING,
          .remedy =
                  "on the receiver, save the quarantined files that you need and delete all of them, or enable the missing attribute on the file system"},
+        /* Manual: A mirror's manifest cannot be rebuilt, or was damaged again within 30 s of a rebuild. */
         {.code = "mirror-manifest-damaged",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,
