@@ -138,7 +138,8 @@ static const char *const code_names[CODE_COUNT] = {
          * The text gives the cause. */
         [CODE_RUN_FAILED] = "run-failed",
         /* Manual: @event group-failed: The primary database server has exited, or haven has killed it
-         * because it hung. A node with an up-to-date copy becomes the primary.
+         * because it hung, or a mirror has refused its promotion. A node with an up-to-date copy becomes the
+         * primary.
          * @eligibility: The database server has just exited on the node. */
         [CODE_PRIMARY_EXITED] = "primary-exited",
         /* Manual: @event group-failed: The group has failed on a node, which is now its last choice until

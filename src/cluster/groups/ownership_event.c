@@ -85,9 +85,10 @@ static void on_epoch_ended(struct cluster *c, uint8_t g, const char *text)
                 ownership_stop_group(c, g, "the lock was released");
                 return;
         }
-        const char *why = c->ownership[g].state == OWNERSHIP_STARTING
-                                  ? "the primary database server did not start"
-                                  : "the primary database server has failed";
+        const char *why = c->ownership[g].state != OWNERSHIP_STARTING
+                                  ? "the primary database server has failed"
+                          : c->settings->group[g].mirrors ? "this node did not become the primary"
+                                                          : "the primary database server did not start";
         cluster_log(c, EVENT_GROUP_FAILED, CODE_PRIMARY_EXITED, group_name_at(c, g),
                     "%s (%s); a node with an up-to-date copy takes over", why, text);
         ownership_stop_group(c, g, why);
