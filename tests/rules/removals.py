@@ -545,6 +545,8 @@ REMOVALS = [
      "eligibility_is_usable(p) && retry_is_due(c, g, node)", "false", "retry-finds-recovered-node"),
     ("retry: there is no delay", "V1", "src/cluster/placement/retry.c",
      "instant_reached(c->now, c->tracking[g].retry.due[node])", "true", "retry-finds-recovered-node"),
+    ("retry: a service that keeps crashing waits as long as one that cannot start", "V1", "src/cluster/placement/retry.c",
+     "#define DOUBLINGS_AFTER_START 3", "#define DOUBLINGS_AFTER_START DOUBLINGS", "retry-last-node"),
     ("retry: the preferred node is always tried first", "V1", "src/cluster/placement/placement.c",
      "last ? (size_t)(last - lead->node) + 1 : 0", "last ? 0 : 0", "retry-takes-turns"),
     ("retry: instances are not retried", "V1", "src/cluster/groups/everywhere.c",
