@@ -2,7 +2,7 @@
 foreach name, codename : {'12': 'bookworm', '13': 'trixie'}
   fresh_env = lab_env # a copy
   fresh_env.set('HAVEN_DEBIAN', codename)
-  fresh_tests = files('test_install.py', 'test_package.py')
+  fresh_tests = files('test_install.py', 'test_package.py', 'test_frozen_unit.py')
   if codename == 'bookworm'
     fresh_tests += files('test_ansible.py')
   endif

@@ -33,6 +33,15 @@ static const struct problem_type unit_not_loadable = {
                 "install, unmask or correct the unit on that node, then run 'systemctl daemon-reload' there",
 };
 
+/* Manual: The process of a frozen unit has died, and systemd 256 or later cannot start the unit again. */
+static const struct problem_type unit_stuck_frozen = {
+        .code = "unit-stuck-frozen",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .disqualifies = true,
+        .remedy = "reboot that node, because systemd can neither thaw nor start the unit",
+};
+
 void service_resource_on_load_failed(void *user, const char *error)
 {
         struct service_resource *s = user;
@@ -96,5 +105,8 @@ void service_resource_report_problems(struct resource *r, const struct problem_s
                  * entry. */
                 about.object = "program systemd";
         readiness_report(check, &about);
+        if (as_service_resource(r)->stuck)
+                problem_raise(to, &unit_stuck_frozen, "the process of %s died while the unit was frozen",
+                              r->config.service.unit);
         check_unit_prerequisites(as_service_resource(r), to);
 }
