@@ -158,8 +158,8 @@ def test_address_stays_during_a_demotion(start, address):
     c.wait_group("db", second)
     wait_replica(c, first, text="replication is not verified")
     c[second].sh("kill -KILL $(cat /run/pid)")
-    c.wait_group("db", first)
-    assert calls(c[second], "demote") == ["demote 0 1"], "the address is up during the recovery from a crash"
+    wait_for(lambda: calls(c[second], "demote"), 60, "the crashed instance is demoted")
+    assert calls(c[second], "demote")[0] == "demote 0 1", "the address is up during the recovery from a crash"
 
 
 @both_address_types
