@@ -70,6 +70,9 @@ the parameters against the agent's metadata.
 	How thorough the agent's health check (the monitor action) is. Agents recognize the levels 0, 10 and 20. For example, at level 20
 	heartbeat:Filesystem writes a file and reads it back. Range: 0 to 100. Default: 0.
 
+*optional* = *yes*|*no*
+	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+
 *warm* = *yes*|*no*
 	With *yes*, when the group moves to another node, haven may start the resource on the new node before the resource has stopped on the
 	old node. This overlap shortens a switchover. Do not enable this setting for a resource that stores data. Default: no.

@@ -166,6 +166,20 @@ and stop in reverse order.
 	The greatest replication lag that is acceptable for *reads*. To use a delayed replica, it must exceed the delay. Range: 5s to 1h.
 	Default: 10s.
 
+# OPTIONAL RESOURCES
+
+A resource with *optional = yes* starts and stops with its group, but the group does not need it. Use the setting for a helper, such as a
+metrics exporter. Later resources wait at most one second for its start. If it fails, haven stops it and starts it again on the same node,
+with a delay that doubles up to 10s, and lists the problem *optional-resource-failed*. No other resource is restarted, the group does not
+move, and *restart* and *on-failure* do not apply. The health checks of the group still apply, so do not let them test an optional resource.
+A node that lacks the program or the interface of an optional resource remains eligible.
+
+If an optional resource cannot be stopped after its failure, haven keeps trying and lists the problem *resource-stop-failed*. If it cannot
+be stopped when its group stops, the stop of the group fails.
+
+The types *address*, *service*, *process*, *script* and *ocf* accept the setting. It is refused for mount units, promotable resources, and
+OCF agents that haven knows to manage or protect data. Do not use it for a script on which the safety of data depends.
+
 # CAPACITY AND PLACEMENT
 
 The *load* of the groups on a node never exceeds its *capacity*. haven places the groups in one pass: by *priority*, then those that are

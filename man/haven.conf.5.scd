@@ -380,6 +380,9 @@ address.
 	BIRD, or by the neighbor's address or interface in FRR. Each node ignores the names that its daemon does not have. At most 255
 	characters in total. Default: all sessions.
 
+*optional* = *yes*|*no*
+	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+
 ## anycast
 
 An *anycast* _ADDRESS_ section, in a group with *everywhere = yes*, defines an address that all nodes serve at once on their loopback
@@ -422,6 +425,9 @@ and until then no other node starts that unit or the resources after it.
 *stop-timeout* = _TIME_
 	Timeout for stopping. Range: 10ms to 1h. Default: 60s.
 
+*optional* = *yes*|*no*
+	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+
 ## process
 
 A *process* _NAME_ section in a group manages a program that stays in the foreground. _NAME_ must differ from the names of the *script* and
@@ -458,6 +464,9 @@ A *process* _NAME_ section in a group manages a program that stays in the foregr
 *stop-timeout* = _TIME_
 	Time from the stop signal until haven kills the program. Range: 10ms to 1h. Default: 60s.
 
+*optional* = *yes*|*no*
+	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+
 ## script
 
 A *script* _NAME_ section in a group names a program that haven calls to start a service, to stop it, and to query its status.
@@ -484,6 +493,9 @@ A *script* _NAME_ section in a group names a program that haven calls to start a
 
 *stop-timeout* = _TIME_
 	Timeout for stopping. Range: 10ms to 1h. Default: 60s.
+
+*optional* = *yes*|*no*
+	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
 # LIMITS
 

@@ -20,6 +20,7 @@ config_lib = static_library(
   'validate/resource/address.c', 'validate/resource/bgp.c', 'validate/resource/cloud_provider.c', 'validate/resource/director.c',
   'validate/resource/drbd.c', 'validate/resource/filesystem.c', 'validate/resource/gluster.c', 'validate/resource/mirror.c',
   'validate/resource/mount_points.c', 'validate/resource/replica_settings.c', 'validate/resource/replication.c',
+  'validate/resource/independent.c',
   'validate/resource/runs_in.c', 'value/access_list.c', 'value/address.c', 'value/director.c', 'value/group.c', 'value/link.c',
   'value/mail.c', 'value/network.c', 'value/period.c', 'value/quorum.c', 'value/watch.c',
   include_directories: inc,

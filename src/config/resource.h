@@ -30,6 +30,7 @@ struct config_resource {
         span status_interval; /* For script, 0 disables status checks. */
         /* In a switchover, the new node may start the resource before the old node has stopped it. */
         bool warm;
+        bool optional; /* A failure is retried, and affects nothing else. */
 
         /* Only the member for `kind` is valid. Code that is not certain of the type must use the
          * config_as_*() functions. */
@@ -55,6 +56,12 @@ struct config_resource {
 const char *config_resource_type_name(enum resource_type_id kind);
 /* Returns true if the resource has a copy of its data on every node: one primary and its replicas. */
 bool config_type_is_replicated(enum resource_type_id kind);
+
+/* Returns true if the group counts as running without the resource, and no other resource depends on it. */
+static inline bool config_resource_is_independent(const struct config_resource *r)
+{
+        return r->optional;
+}
 
 /* Returns true if the type's settings are a struct config_database_resource. */
 static inline bool resource_kind_is_database(enum resource_type_id kind)

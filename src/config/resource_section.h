@@ -2,6 +2,7 @@
  * that parse titles and compare settings. */
 #pragma once
 
+#include "config/resource/replicas.h"
 #include "config/resource_type.h"
 #include "config/schema/schema.h"
 
@@ -30,6 +31,11 @@
                 section, word, &(type), .offset = RESOURCE_FIELD(field), .default_value = (normal),          \
                                         .original_default = "", __VA_ARGS__                                  \
         }
+
+/* The settings of the types whose resources can be independent of their group (resource.h). */
+#define INDEPENDENCE_SETTINGS(section)                                                                       \
+        OPTIONAL_SETTING(section, "optional", value_type_optional_bool, optional, "no",                      \
+                         .help = "whether the group keeps running if the resource fails")
 
 /* The settings that services, processes and scripts have in common. */
 #define PROGRAM_SETTINGS(section)                                                                            \

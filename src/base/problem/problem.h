@@ -63,6 +63,7 @@ struct problem_sink {
         /* Changes when all readiness checks (the periodic self-tests of what a failover needs) must be
          * repeated immediately. */
         uint32_t recheck_generation;
+        bool warnings_only; /* No service depends on the object, so its problems disqualify no node. */
 };
 
 /* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice before the

@@ -107,8 +107,8 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         struct problem *p = &e->problem;
         e->raised = true;
         e->type = type;
-        p->severity = type->severity;
-        p->disqualifies = type->disqualifies;
+        p->severity = to->warnings_only ? SEVERITY_WARNING : type->severity;
+        p->disqualifies = type->disqualifies && !to->warnings_only;
         p->confirmed = instant_reached(to->now, instant_add(e->since, span_s(type->delay_s)));
         text_copy(p->remedy, sizeof(p->remedy), type->remedy);
         va_start(args, format);

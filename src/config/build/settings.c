@@ -157,6 +157,13 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
                                      schema_section_has_title(e->keyword) ? " NAME" : "");
                 return;
         }
+        if (config_parse_resource_type(name) != RESOURCE_NONE && strcmp(e->keyword, "optional") == 0) {
+                config_error(t, e->place,
+                             "%s: '%s' is not allowed, because a group must not run without a resource of "
+                             "this type; only address, service, process, script and ocf accept the setting",
+                             format_section_label(section, what, sizeof(what)), e->keyword);
+                return;
+        }
         const char *home = find_section_accepting_entry(name, e),
                    *suggestion = config_suggest_spelling(e->keyword, known, count);
         if (suggestion)

@@ -26,3 +26,5 @@ bool config_ocf_has_exclusive_data(const struct config_resource *r);
 const struct config_resource *config_find_exclusive_data_resource(const struct config_group *g);
 
 extern const struct value_type value_type_ocf_agent;
+/* Returns true if the agent, given as PROVIDER:TYPE, is known to manage data or to guard the access to it. */
+bool config_ocf_protects_data(const char *agent);

@@ -14,6 +14,7 @@
 #include "config/validate/resource/director.h"
 #include "config/validate/resource/drbd.h"
 #include "config/validate/resource/filesystem.h"
+#include "config/validate/resource/independent.h"
 #include "config/validate/resource/replication.h"
 #include "config/validate/resource/runs_in.h"
 #include "config/validate/watch.h"
@@ -479,6 +480,7 @@ void config_validate(struct config_tree *t, const struct config *c)
                 if (resource_types[k]->validate_all)
                         resource_types[k]->validate_all(t, c);
         config_validate_runs_in(t, c);
+        config_validate_independent_resources(t, c);
         config_validate_constraints(t, c);
         config_validate_directors(t, c);
         config_validate_watches(t, c);

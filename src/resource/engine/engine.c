@@ -70,7 +70,7 @@ static void report_ineligible_resources(void *user)
         for (size_t i = 0; i < e->group_count; i++)
                 for (size_t j = 0; j < resource_group_size(e->group[i]); j++) {
                         const struct resource *r = resource_group_get_resource(e->group[i], j);
-                        if (r->ineligible)
+                        if (r->ineligible && !config_resource_is_independent(&r->config))
                                 on_group_report(e, e->group[i], ENGINE_INELIGIBLE, RESOURCE_NONE,
                                                 resource_get_address(r) ? resource_status_detail(r)
                                                                         : r->config.name);
@@ -426,6 +426,8 @@ static const char *resource_status_detail(const struct resource *r)
         const struct replica_view *copy = resource_get_replica_view(r);
         const char *detail = r->ops->status_detail ? r->ops->status_detail(r) : NULL;
 
+        if (resource_independent_failure(r))
+                return resource_independent_failure(r);
         if (detail)
                 return detail;
         if (d && director_is_active(d) && director_error_text(d)[0])
@@ -462,6 +464,8 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
                         .state = "unknown",
                         .text = "this resource was added by a reload that has not taken effect yet"};
         const char *shown = r->ops->status_name ? r->ops->status_name(r) : resource_group_migration_state(g);
+        if (resource_independent_failure(r) && r->state != RESOURCE_STARTING)
+                shown = "failed";
         return (struct engine_resource_view){
                 .name = r->config.name,
                 .kind = r->ops->name,
@@ -507,7 +511,7 @@ bool engine_lacks_usable_data(const struct engine *e, int group)
                 const struct resource *r = resource_group_get_resource(g, i);
                 /* A virtual IP that refuses a switchover because of its cloud provider is treated like
                  * unusable data. In both cases, the group must stay on its current node. */
-                if (r->ineligible &&
+                if (r->ineligible && !config_resource_is_independent(&r->config) &&
                     (r->config.kind == RESOURCE_MIRROR || r->config.kind == RESOURCE_DIRECTOR ||
                      config_as_ocf(&r->config)->promotable || resource_get_replica_view(r) ||
                      resource_vip_declines_switchover(r)))

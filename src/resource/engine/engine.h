@@ -52,6 +52,9 @@ enum engine_report_type {
         /* For the event log only: a resource has failed or did not start at the first attempt. `text`
          * describes the failure and what haven does about it. */
         ENGINE_RESOURCE_FAILED,
+        /* For the event log only: the first of a series of failures of an independent resource
+         * (config/resource.h). The group keeps running. */
+        ENGINE_INDEPENDENT_FAILED,
         ENGINE_RESTARTED,     /* For the event log only: a restart in place has succeeded. */
         ENGINE_FROZEN,        /* engine_freeze_group() has succeeded. */
         ENGINE_FREEZE_FAILED, /* The group cannot be frozen or cannot be resumed, and must be stopped. */
@@ -77,7 +80,7 @@ struct engine_report {
         enum engine_report_type type;
         int group; /* An index into config.group. */
         struct engine_epoch epoch;
-        /* The type of the resource for ENGINE_INFO, otherwise RESOURCE_NONE. */
+        /* The type of the resource for ENGINE_INFO and ENGINE_INDEPENDENT_FAILED, otherwise RESOURCE_NONE. */
         enum resource_type_id resource;
         const char *text; /* The reason, for operators; valid only during the callback. */
 };

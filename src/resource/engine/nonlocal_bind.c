@@ -18,19 +18,22 @@ static const char *const family_names[] = {"ipv4", "ipv6"};
 
 /* Returns a bit mask of the address families for which the group needs ip_nonlocal_bind. The sysctl is needed
  * for each virtual IP that is listed after a program and has not been added yet. This can also apply in the
- * state GROUP_UP, if only the resources with `warm = yes` have been started. */
+ * state GROUP_UP, if only the resources with `warm = yes` have been started. A virtual IP for which the start does not wait counts wherever it is listed. */
 static unsigned families_needing_nonlocal_bind(const struct resource_group *g)
 {
-        bool program = false;
+        bool program = false, any_program = false;
         unsigned needed = 0;
 
         if (g->context->setup.config->no_nonlocal_bind ||
             (g->state != GROUP_STARTING && g->state != GROUP_UP))
                 return 0;
+        for (size_t i = 0; i < g->count; i++)
+                any_program |= resource_type_of(&g->resource[i]->config)->runs_user_program;
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
                 bool address = resource_type_of(&r->config)->is_address;
-                if (program && address && r->state != RESOURCE_STARTED)
+                bool passed_over = config_resource_is_independent(&r->config);
+                if ((passed_over ? any_program : program) && address && r->state != RESOURCE_STARTED)
                         needed |= 1U << (config_resource_ip(&r->config)->family == AF_INET6);
                 program |= resource_type_of(&r->config)->runs_user_program;
         }

@@ -175,6 +175,16 @@ struct resource_ops {
         void (*report_problems)(struct resource *r, const struct problem_sink *to);
 };
 
+/* The attempts to start or stop an independent resource (group/independent.c). */
+struct resource_retry {
+        unsigned failures; /* The number of failures in this series, up to the one with the longest delay. */
+        instant due;       /* The earliest time of the next attempt. */
+        instant since;     /* When the last start began, or succeeded. */
+        bool stopping;     /* The resource is being stopped without its group. */
+        bool stop_failed;
+        char cause[256]; /* The last failure. */
+};
+
 struct resource {
         const struct resource_ops *ops;
         struct resource_context *context;
@@ -203,6 +213,7 @@ struct resource {
          * nodes to confirm that they are not running it. */
         bool ran_here;
         bool seen_running; /* The cached value of resource_was_seen_running(). */
+        struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;

@@ -69,6 +69,7 @@ static const char *get_failure_message(const struct engine_report *r)
 {
         switch (r->type) {
         case ENGINE_RESOURCE_FAILED:
+        case ENGINE_INDEPENDENT_FAILED:
         case ENGINE_FAILED:
         case ENGINE_PRIMARY_LOST:
         case ENGINE_START_FAILED:

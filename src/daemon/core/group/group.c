@@ -627,6 +627,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         case ENGINE_ELIGIBLE: core_health_set_runnable(core, r->group, true, r->text); break;
         case ENGINE_PREFERENCE_LOWERED: core_health_set_data_outdated(core, r->group, true, r->text); break;
         case ENGINE_PREFERENCE_RESTORED: core_health_set_data_outdated(core, r->group, false, r->text); break;
+        case ENGINE_INDEPENDENT_FAILED:
         case ENGINE_INFO:
                 core_log_event(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0,
                                r->text);

@@ -140,6 +140,7 @@ struct interface_faults {
                 char object[PROBLEM_OBJECT_SIZE];
                 const struct address *address;
                 uint64_t groups;
+                uint64_t needed_by; /* The groups in which the interface has a required address. */
         } item[INTERFACE_FAULTS_MAX];
 };
 
@@ -165,17 +166,20 @@ static void add_interface_fault(struct interface_faults *faults, const struct co
                 text_copy(faults->item[i].object, sizeof(faults->item[i].object), object);
         }
         faults->item[i].groups |= group;
+        faults->item[i].needed_by |= config_resource_is_independent(r) ? 0 : group;
 }
 
 static void raise_interface_fault(const struct core *core, const struct problem_sink *to,
                                   const struct interface_fault *f)
 {
-        const struct problem_sink about = problem_sink_for_groups(core, to, f->groups, f->object);
+        struct problem_sink about =
+                problem_sink_for_groups(core, to, f->needed_by ? f->needed_by : f->groups, f->object);
         const struct problem_type *type = address_ifindex(f->address) ? &interface_down : &interface_missing;
 
+        about.warnings_only = !f->needed_by;
         problem_raise(&about, type, "%s cannot serve virtual IPs: %s", to->node,
                       address_status_text(f->address))
-                ->disqualifies = can_disqualify_only_these_groups(core, f->groups);
+                ->disqualifies = f->needed_by && can_disqualify_only_these_groups(core, f->needed_by);
 }
 
 static enum address_holder get_address_holder(const struct core *core, int group, instant now, int *ret_owner)
@@ -216,7 +220,8 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                         continue;
                 if (index == 1 && bit)
                         holder = get_address_holder(core, group, now, &owner);
-                struct address_role role = {.group = bit, .holder = holder};
+                /* The network of an optional address does not count for or against a node. */
+                struct address_role role = {.group = r->optional ? 0 : bit, .holder = holder};
                 int link = holder == HOLDER_PEER ? find_link_on_interface(core, address_device(a),
                                                                           config_as_address(r)->ip.family)
                                                  : -1;
@@ -242,7 +247,7 @@ static void report_provider_holder(struct core *core, int group)
         int holder = -1;
 
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
-                if (config_as_address(r)->provider.type == PROVIDER_NONE)
+                if (config_as_address(r)->provider.type == PROVIDER_NONE || config_resource_is_independent(r))
                         continue;
                 int node =
                         address_provider_find_holder(&core_attribute_ops, core, core->config, &r->address.ip);

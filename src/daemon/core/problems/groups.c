@@ -368,7 +368,8 @@ static void raise_resource_problems(const struct core *core, int group, const st
         about.object = object;
         for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
                 struct engine_resource_view r = engine_get_resource_view(core->engine, group, i);
-                bool expected = here || config_as_ocf(&g->resource[i])->promotable ||
+                bool expected = (here && !config_resource_is_independent(&g->resource[i])) ||
+                                config_as_ocf(&g->resource[i])->promotable ||
                                 g->resource[i].kind == RESOURCE_MIRROR;
                 bool stray = !here && r.stray;
                 const char *text = r.text ? r.text : "";

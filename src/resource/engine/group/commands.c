@@ -12,6 +12,7 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
                 return; /* The whole group is already up or starting. */
         }
         g->start_scope = part;
+        g->lease_expired = false;
         g->probe_addresses = probe;
         g->pending_report = part == ENGINE_START_ALL ? ENGINE_STARTED : ENGINE_WARM_STARTED;
         if (part == ENGINE_START_ALL && group_migration_complete(g))
@@ -33,9 +34,7 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
         case GROUP_RECOVERY_FAILED: /* Try again, with the restart count reset. */
                 g->was_fully_started = false;
                 g->restart_count = 0;
-                g->recover_from = 0;
-                while (g->recover_from < g->count && g->resource[g->recover_from]->state == RESOURCE_STARTED)
-                        g->recover_from++;
+                g->recover_from = group_first_missing_resource(g);
                 group_set_state(g, GROUP_RECOVERING);
                 break;
         case GROUP_ADOPTING:
@@ -73,7 +72,7 @@ void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch)
 {
         g->epoch = epoch;
         g->start_scope = ENGINE_START_ALL;
-        g->probe_addresses = false;
+        g->probe_addresses = g->lease_expired = false;
         g->pending_report = ENGINE_STARTED;
         g->was_fully_started = true;
         group_set_state(g, GROUP_ADOPTING);

@@ -30,6 +30,7 @@ static void notify_lease_expired(struct resource *r)
 
 void resource_group_on_lease_expired(struct resource_group *g)
 {
+        g->lease_expired = true;
         for (size_t i = 0; i < g->count; i++)
                 notify_lease_expired(g->resource[i]);
         for (size_t i = 0; i < g->stop_queue_count; i++)
@@ -95,7 +96,8 @@ bool group_delays_switchover(struct resource_group *g)
         bool any = false;
 
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->delays_switchover)
+                if (g->resource[i]->ops->delays_switchover &&
+                    !config_resource_is_independent(&g->resource[i]->config))
                         any |= g->resource[i]->ops->delays_switchover(g->resource[i], g->epoch);
         return any;
 }

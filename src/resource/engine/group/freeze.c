@@ -48,6 +48,8 @@ static bool can_freeze(const struct resource *r)
 {
         enum freeze_method method = resource_type_of(&r->config)->freeze;
 
+        if (config_resource_is_independent(&r->config) && r->state == RESOURCE_STOPPED && !r->stray)
+                return true;
         /* A resource that is frozen by stopping it need not be running. A virtual IP, for example, is already
          * removed as soon as the node's lease expires. */
         return method == FREEZE_BY_STOP || (method != FREEZE_IMPOSSIBLE && r->state == RESOURCE_STARTED);
@@ -102,7 +104,7 @@ bool group_step_freezing(struct resource_group *g)
 
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (!r->ops->freeze || r->freeze_state == RESOURCE_FROZEN)
+                if (!r->ops->freeze || r->state == RESOURCE_STOPPED || r->freeze_state == RESOURCE_FROZEN)
                         continue;
                 done = false;
                 if (r->freeze_state == RESOURCE_FREEZING)

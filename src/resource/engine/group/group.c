@@ -25,6 +25,8 @@ void group_set_state(struct resource_group *g, enum group_state state)
                 group_thaw(g);
         if (state == GROUP_IDLE || state == GROUP_STARTING)
                 g->stop_has_failed = g->release_early = false;
+        for (size_t i = 0; state == GROUP_IDLE && i < g->count; i++)
+                resource_reset_retries(g->resource[i]);
         if (state != GROUP_RESTART_BACKOFF)
                 loop_timer_cancel(g->retry_timer);
         if (state != GROUP_STARTING)
@@ -75,6 +77,16 @@ bool group_resource_needs_stop(const struct resource *r, bool unknown)
         case RESOURCE_STOP_FAILED: return true;
         }
         return true;
+}
+
+size_t group_first_missing_resource(const struct resource_group *g)
+{
+        size_t i = 0;
+
+        while (i < g->count && (g->resource[i]->state == RESOURCE_STARTED ||
+                                config_resource_is_independent(&g->resource[i]->config)))
+                i++;
+        return i;
 }
 
 /* ---- Steps ---- */
@@ -196,6 +208,8 @@ static bool step_adopting(struct resource_group *g)
                 const struct resource *r = g->resource[i];
                 if (r->state == RESOURCE_PROBING)
                         return false;
+                if (config_resource_is_independent(&r->config))
+                        continue;
                 all = all && (r->state == RESOURCE_STARTED || !is_in_start_scope(g, r));
                 if (is_in_start_scope(g, r) && must_restart_later_resources(r))
                         g->recover_from = i;
@@ -297,7 +311,8 @@ static bool step_starting(struct resource_group *g)
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
                 if (!is_in_start_scope(g, r) ||
-                    (r->state == RESOURCE_STARTED && r->freeze_state == RESOURCE_THAWED))
+                    (r->state == RESOURCE_STARTED && r->freeze_state == RESOURCE_THAWED) ||
+                    group_start_skips(g, r))
                         continue;
                 /* Consecutive addresses start together, because a provider needs seconds for each. */
                 if (r->state == RESOURCE_STARTING &&
@@ -305,8 +320,8 @@ static bool step_starting(struct resource_group *g)
                         awaits_provider = true;
                         continue;
                 }
-                if (r->state == RESOURCE_STARTING || (awaits_provider && r->ops != &resource_ops_address) ||
-                    defer_if_time_slice_used(g, r))
+                if (r->state == RESOURCE_STARTING || r->state == RESOURCE_STOPPING ||
+                    (awaits_provider && r->ops != &resource_ops_address) || defer_if_time_slice_used(g, r))
                         return false;
                 if (group_waits_for_dependency_reload(g) || group_waits_for_remote_stray(g, r)) {
                         group_schedule_poll(g);
@@ -444,9 +459,9 @@ static bool step_once(struct resource_group *g)
         case GROUP_ROLLING_BACK: return step_rolling_back(g);
         case GROUP_STOPPING: return step_stopping(g);
         case GROUP_FREEZING: return group_step_freezing(g);
+        case GROUP_UP: return group_step_independent(g);
         case GROUP_FROZEN:
         case GROUP_IDLE:
-        case GROUP_UP:
         case GROUP_RESTART_BACKOFF:
         case GROUP_RECOVERY_FAILED:
         case GROUP_STOP_FAILED: return false; /* These states wait for an external event. */

@@ -88,6 +88,8 @@ struct engine_epoch resource_group_epoch(const struct resource_group *g);
 bool resource_group_has_queued_reload(const struct resource_group *g);
 /* Returns true if the resource is running, or might be running, although the group is not on this node. */
 bool resource_group_is_stray_resource(const struct resource_group *g, const struct resource *r);
+/* Returns why an independent resource is not in the state in which it should be, or NULL. */
+const char *resource_independent_failure(const struct resource *r);
 size_t resource_group_size(const struct resource_group *g);
 const struct resource *resource_group_get_resource(const struct resource_group *g, size_t i);
 /* Returns true if no resource of the named group is running, starting or stopping on this node. */

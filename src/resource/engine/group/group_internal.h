@@ -4,6 +4,7 @@
  *   resource_events.c  events from resources, and the response to failures
  *   dispatch.c         operations that apply to every resource, and queries
  *   freeze.c           freezing a group instead of stopping it
+ *   independent.c      resources without which the group keeps running
  *   runs_in.c          resources that run in another resource (runs-in)
  *   lifecycle.c        creating and freeing a group
  *   maintenance.c      which resources are in maintenance
@@ -119,6 +120,10 @@ struct resource_group {
         instant *restarts; /* The times of the last `restart_max` restarts, oldest first. */
         struct loop_timer *retry_timer;
         struct loop_timer *step_timer; /* Continues the steps in a later iteration of the event loop. */
+        /* Continues the steps at `independent_step_at`, when a wait of an independent resource ends. */
+        struct loop_timer *independent_timer;
+        instant independent_step_at;
+        bool lease_expired; /* The lease has expired since the last start command. */
 
         /* Checks whether the group's notify program and health check commands can be run on this node. */
         struct prerequisites *prerequisites;
@@ -144,6 +149,8 @@ void group_run_state_machine(struct resource_group *g);
 /* Returns true if stopping the group requires stopping `r`. With `unknown`, this includes a resource that has
  * not been probed yet. */
 bool group_resource_needs_stop(const struct resource *r, bool unknown);
+/* Returns the index of the first resource that the group needs and that is not started, or `g->count`. */
+size_t group_first_missing_resource(const struct resource_group *g);
 /* Applies the restart limit and the settings `on-failure` and `exclusive` from `config`. Earlier restarts
  * still count against the new limit. Returns 0, or -ENOMEM without changing anything. */
 int group_apply_restart_policy(struct resource_group *g, const struct config_group *config);
@@ -198,6 +205,22 @@ void group_report_if_unresumable(struct resource_group *g);
 /* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to
  * stop. */
 void group_thaw(struct resource_group *g);
+
+/* Defined in independent.c. */
+/* Performs one step for the independent resources of a group that is up. Returns true if another step should
+ * follow immediately. */
+bool group_step_independent(struct resource_group *g);
+/* Returns true if the start of the group continues without starting `r` or waiting for it. */
+bool group_start_skips(struct resource_group *g, struct resource *r);
+/* Must see every event. Returns true if the event concerns only `r`, so that the group must ignore it.
+ * `message` is `text` with the name of the resource. */
+bool group_on_independent_event(struct resource_group *g, struct resource *r, enum resource_event event,
+                                const char *text, const char *message);
+void group_on_independent_timer(void *user);
+/* Forgets the failures of `r`, so that the next attempt is due at once. */
+void resource_reset_retries(struct resource *r);
+/* Returns true if `r` has failed, and a problem was raised. */
+bool resource_raise_independent_problem(const struct resource *r, const struct problem_sink *to);
 
 /* Defined in maintenance.c. */
 /* Returns true if the whole group is in maintenance on this node. */

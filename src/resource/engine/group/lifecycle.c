@@ -47,7 +47,10 @@ int resource_group_new(struct resource_context *world, const struct config_group
         text_copy(g->name, sizeof(g->name), config->name);
         g->retry_timer = loop_timer_new(world->setup.loop, group_on_retry_timer, g);
         g->step_timer = loop_timer_new(world->setup.loop, group_on_step_timer, g);
-        error = g->retry_timer && g->step_timer ? group_apply_restart_policy(g, config) : -ENOMEM;
+        g->independent_timer = loop_timer_new(world->setup.loop, group_on_independent_timer, g);
+        error = g->retry_timer && g->step_timer && g->independent_timer
+                        ? group_apply_restart_policy(g, config)
+                        : -ENOMEM;
         if (!error)
                 error = group_migration_new(g);
         for (size_t i = 0; i < config->resource_count && !error; i++) {
@@ -82,6 +85,7 @@ void resource_group_free(struct resource_group *g)
                         resource_free(g->stop_queue[i].resource);
         loop_timer_free(g->retry_timer);
         loop_timer_free(g->step_timer);
+        loop_timer_free(g->independent_timer);
         prerequisites_free(g->prerequisites);
         group_migration_free(g->migration);
         free(g->restarts);

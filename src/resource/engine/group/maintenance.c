@@ -40,7 +40,9 @@ bool resource_group_set_maintenance(struct resource_group *g, struct engine_main
 bool group_maintenance_defers_recovery(const struct resource_group *g, size_t from)
 {
         for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
-                if (g->resource[i]->maintenance && (i >= from || g->resource[i]->state != RESOURCE_STARTED))
+                if (g->resource[i]->maintenance &&
+                    (i >= from || (g->resource[i]->state != RESOURCE_STARTED &&
+                                   !config_resource_is_independent(&g->resource[i]->config))))
                         return true;
         return group_in_maintenance(g);
 }

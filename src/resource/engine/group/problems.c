@@ -20,12 +20,16 @@ static void report_resource_problems(struct resource *r, const struct problem_si
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
-        if (!r->ops->report_problems)
+        if (!r->ops->report_problems && r->retry.failures == 0)
                 return;
         text_format(object, sizeof(object), "%s %s", config_resource_type_name(r->config.kind),
                     r->config.name);
         about.group = r->group;
         about.object = object;
+        /* A failure is one problem, even if a readiness check finds its cause too. */
+        if (resource_raise_independent_problem(r, &about) || !r->ops->report_problems)
+                return;
+        about.warnings_only = config_resource_is_independent(&r->config);
         r->ops->report_problems(r, &about);
 }
 

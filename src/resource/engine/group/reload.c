@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "config/validate/resource/runs_in.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -25,8 +26,16 @@ static struct resource *take_reusable_resource(struct resource **old, size_t cou
         return NULL;
 }
 
+static bool has_same_independence(const struct config_resource *a, const struct config_resource *b)
+{
+        return a->optional == b->optional;
+}
+
 static void apply_settings_without_restart(struct resource *r, const struct config_resource *config)
 {
+        if (!has_same_independence(&r->config, config))
+                resource_reset_retries(r);
+        r->config.optional = config->optional;
         r->config.place = config->place;
         r->config.start_timeout = config->start_timeout;
         r->config.stop_timeout = config->stop_timeout;
@@ -87,13 +96,15 @@ static bool is_address(const struct resource *r)
 
 /* Returns true if the resource `later` depends on `earlier`, so that `later` has to be stopped while
  * `earlier` stops or starts. Normally a resource depends on all resources before it in the group. There are
- * two exceptions. An address depends on nothing, and stays up as it does during a recovery. Databases,
+ * three exceptions. Only a resource that runs in an independent resource depends on it. An address depends on nothing, and stays up as it does during a recovery. Databases,
  * mirrors and directors do not depend on addresses, because they do not bind to the addresses of their
  * group. */
 static bool depends_on(const struct resource *later, const struct resource *earlier)
 {
         if (is_address(later))
                 return false;
+        if (config_resource_is_independent(&earlier->config))
+                return config_resource_runs_in(&later->config, &earlier->config);
         return !is_address(earlier) || !resource_type_of(&later->config)->ignores_addresses;
 }
 
@@ -116,8 +127,14 @@ static bool must_restart_for_dependency(const struct resource_group *g, struct r
         return false;
 }
 
+/* Returns true if the groups that start after the group of `r` must stop while `r` restarts. */
+static bool affects_other_groups(const struct resource *r)
+{
+        return !is_address(r) && !config_resource_is_independent(&r->config);
+}
+
 /* Replaces the group's list of resources, and queues the ones that have to stop, in their old order. Returns
- * true if any resource other than an address is affected. */
+ * true if other groups are affected. */
 static bool replace_resource_list(struct resource_group *g, struct resource **list, const bool *fresh,
                                   size_t count)
 {
@@ -125,7 +142,7 @@ static bool replace_resource_list(struct resource_group *g, struct resource **li
 
         for (size_t i = 0; i < count; i++) {
                 restarts[i] = fresh[i] || must_restart_for_dependency(g, list, i, restarts);
-                disruptive = disruptive || (restarts[i] && !is_address(list[i]));
+                disruptive = disruptive || (restarts[i] && affects_other_groups(list[i]));
         }
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
@@ -133,7 +150,7 @@ static bool replace_resource_list(struct resource_group *g, struct resource **li
                 bool kept = at < count;
                 if (kept && !restarts[at])
                         continue;
-                disruptive = disruptive || !is_address(r);
+                disruptive = disruptive || affects_other_groups(r);
                 if (group_resource_needs_stop(r, false))
                         g->stop_queue[g->stop_queue_count++] = (struct queued_stop){r, kept};
                 else if (!kept)
@@ -143,9 +160,7 @@ static bool replace_resource_list(struct resource_group *g, struct resource **li
                 g->resource[i] = list[i];
         g->count = count;
         g->has_no_ready_op = false;
-        g->recover_from = 0;
-        while (g->recover_from < count && list[g->recover_from]->state == RESOURCE_STARTED)
-                g->recover_from++;
+        g->recover_from = group_first_missing_resource(g);
         return disruptive;
 }
 
@@ -325,15 +340,18 @@ const char *resource_group_restart_resource(struct resource_group *g, size_t ind
                 return "its group is starting, stopping or has failed; see 'haven status'";
         if (group_maintenance_blocks_restart(g))
                 return "its group, or a group that starts after it, is in maintenance on this node; end the maintenance that 'haven status' shows, or restart the resource manually";
-        const struct resource *first = g->resource[index];
+        struct resource *first = g->resource[index];
+        resource_reset_retries(first);
         for (size_t i = index; i < g->count; i++)
-                if (depends_on(g->resource[i], first) && group_resource_needs_stop(g->resource[i], false))
+                if ((i == index || depends_on(g->resource[i], first)) &&
+                    group_resource_needs_stop(g->resource[i], false))
                         g->stop_queue[g->stop_queue_count++] = (struct queued_stop){g->resource[i], true};
         text_format(g->reason, sizeof(g->reason), "an operator restarted %s %s", first->ops->name,
                     first->config.name);
         reenter_starting_state(g);
         g->manual_restart = true;
-        begin_reloading(g);
+        if (affects_other_groups(first))
+                begin_reloading(g);
         loop_timer_set_soon(g->step_timer);
         return NULL;
 }
@@ -359,13 +377,17 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 free_new_resources(list, fresh, count);
                 return error;
         }
-        for (size_t i = 0; i < count; i++) {
-                assert(list[i]); /* build_resource_list() has filled every entry. */
-                changed = changed || fresh[i];
-                apply_settings_without_restart(list[i], &config->resource[i]);
-        }
         bool was_ineligible = group_is_ineligible(g);
         bool was_lesser = group_is_less_preferred(g);
+        for (size_t i = 0; i < count; i++) {
+                assert(list[i]); /* build_resource_list() has filled every entry. */
+                /* The group can need a resource that it has been running without. */
+                changed = changed || fresh[i] ||
+                          (config_resource_is_independent(&list[i]->config) &&
+                           list[i]->state != RESOURCE_STARTED &&
+                           !config_resource_is_independent(&config->resource[i]));
+                apply_settings_without_restart(list[i], &config->resource[i]);
+        }
         bool disruptive = replace_resource_list(g, list, fresh, count);
         resource_group_mark_maintenance(g);
         changed = changed || g->stop_queue_count > 0;
@@ -382,6 +404,10 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
         if (was_ineligible && !group_is_ineligible(g))
                 group_send_report(g, ENGINE_ELIGIBLE,
                                   "a reload has replaced the resource that could not run here");
+        if (!was_lesser && group_is_less_preferred(g))
+                group_send_report(
+                        g, ENGINE_PREFERENCE_LOWERED,
+                        "since a reload, the group needs a resource that has a problem on this node");
         if (was_lesser && !group_is_less_preferred(g))
                 group_send_report(
                         g, ENGINE_PREFERENCE_RESTORED,
@@ -403,6 +429,7 @@ bool group_resources_differ(const struct config_group *a, const struct config_gr
                 return true;
         for (size_t i = 0; i < a->resource_count; i++)
                 if (!resource_configs_compatible(&a->resource[i], &b->resource[i]) ||
+                    !has_same_independence(&a->resource[i], &b->resource[i]) ||
                     !has_same_database_settings(&a->resource[i], &b->resource[i]))
                         return true;
         return false;

@@ -18,7 +18,7 @@ static size_t find_resource_index(const struct resource_group *g, const struct r
 bool group_is_ineligible(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ineligible)
+                if (g->resource[i]->ineligible && !config_resource_is_independent(&g->resource[i]->config))
                         return true;
         return false;
 }
@@ -26,7 +26,8 @@ bool group_is_ineligible(const struct resource_group *g)
 bool group_is_less_preferred(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->less_preferred)
+                if (g->resource[i]->less_preferred &&
+                    !config_resource_is_independent(&g->resource[i]->config))
                         return true;
         return false;
 }
@@ -215,6 +216,10 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
 
         text_format(message, sizeof(message), "%s %s%s%s", r->ops->name, r->config.name,
                     message_separator(r, event, text), text);
+        if (group_on_independent_event(g, r, event, text, message)) {
+                group_run_state_machine(g);
+                return;
+        }
         switch (event) {
         case RESOURCE_EV_STARTED:
         case RESOURCE_EV_STOPPED:

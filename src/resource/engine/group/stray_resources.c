@@ -194,7 +194,9 @@ static void probe_running_group_resources(struct resource_group *g)
                 bool unchecked = r->config.kind == RESOURCE_SCRIPT && r->config.status_interval.us == 0;
                 if (g->start_scope != ENGINE_START_ALL && !r->config.warm)
                         continue;
-                routine = routine && started;
+                if (r->state == RESOURCE_STARTING || r->state == RESOURCE_STOPPING)
+                        continue; /* An independent resource is being retried. */
+                routine = routine && (started || config_resource_is_independent(&r->config));
                 /* A resource type without `check_now` is monitored continuously. If such a resource is in the
                  * started state, it is therefore known to be running here without a new check. */
                 r->ran_here = started && !r->ops->check_now;

@@ -77,6 +77,7 @@ static const struct config_setting settings_table[] = {
          .offset = RESOURCE_FIELD(address.bgp.daemon), .default_value = "no", .original_default = "",
          .help = "routing daemon that announces the address by BGP"},
         BGP_DAEMON_WORDS("address", RESOURCE_FIELD(address.bgp)),
+        INDEPENDENCE_SETTINGS("address"),
 };
 
 /* Parses the title of an `address` resource. The resource is named after the canonical form of the address

@@ -40,6 +40,7 @@ static const struct config_setting settings_table[] = {
         {"ocf", "stop-timeout", &value_type_span, .offset = RESOURCE_FIELD(stop_timeout), .min = 0,
          .max = HOUR, .default_value = "0s", .original_default = "",
          .help = "timeout for stopping; 0s: as the agent recommends"},
+        INDEPENDENCE_SETTINGS("ocf"),
 };
 
 static void free_settings(struct config_resource *r)

@@ -23,6 +23,7 @@ static const struct config_setting settings_table[] = {
          .default_value = "no", .original_default = "",
          .help = "whether a failback may resume the frozen process instead of restarting it"},
         PROGRAM_SETTINGS("process"),
+        INDEPENDENCE_SETTINGS("process"),
 };
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)

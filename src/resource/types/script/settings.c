@@ -15,6 +15,7 @@ static const struct config_setting settings_table[] = {
         {"script", "status-timeout", &value_type_span, .offset = RESOURCE_FIELD(status_timeout),
          .min = 10 * MS, .max = HOUR, .default_value = "20s", .help = "timeout for one status check"},
         PROGRAM_SETTINGS("script"),
+        INDEPENDENCE_SETTINGS("script"),
 };
 
 static void validate(struct config_tree *t, const struct config *c, const struct config_resource *r)

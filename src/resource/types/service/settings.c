@@ -11,6 +11,7 @@ static const struct config_setting settings_table[] = {
          .default_value = "no", .original_default = "",
          .help = "whether a failback may resume the frozen unit instead of restarting it"},
         PROGRAM_SETTINGS("service"),
+        INDEPENDENCE_SETTINGS("service"),
 };
 
 static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
