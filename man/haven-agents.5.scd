@@ -73,6 +73,9 @@ the parameters against the agent's metadata.
 *optional* = *yes*|*no*
 	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
+*stopped* = *yes*|*no*
+	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+
 *warm* = *yes*|*no*
 	With *yes*, when the group moves to another node, haven may start the resource on the new node before the resource has stopped on the
 	old node. This overlap shortens a switchover. Do not enable this setting for a resource that stores data. Default: no.

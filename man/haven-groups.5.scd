@@ -180,6 +180,15 @@ be stopped when its group stops, the stop of the group fails.
 The types *address*, *service*, *process*, *script* and *ocf* accept the setting. It is refused for mount units, promotable resources, and
 OCF agents that haven knows to manage or protect data. Do not use it for a script on which the safety of data depends.
 
+# STOPPED RESOURCES
+
+To keep one resource stopped, add *stopped = yes* to its section and run *haven apply*. To start it again, remove the setting. All other
+resources keep running, including those that are listed later. The resource stays stopped after a failover or a reboot, and *haven status*
+shows it on every node. If the resource is a systemd unit that someone starts on the active node, haven stops the unit again.
+
+A health check might test the stopped resource. Therefore the failed checks of the group are only reported meanwhile, unless that resource
+also has *optional = yes*. The same resources accept both settings, and a failed stop is handled in the same way.
+
 # CAPACITY AND PLACEMENT
 
 The *load* of the groups on a node never exceeds its *capacity*. haven places the groups in one pass: by *priority*, then those that are

@@ -383,6 +383,9 @@ address.
 *optional* = *yes*|*no*
 	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
+*stopped* = *yes*|*no*
+	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+
 ## anycast
 
 An *anycast* _ADDRESS_ section, in a group with *everywhere = yes*, defines an address that all nodes serve at once on their loopback
@@ -428,6 +431,9 @@ and until then no other node starts that unit or the resources after it.
 *optional* = *yes*|*no*
 	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
+*stopped* = *yes*|*no*
+	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+
 ## process
 
 A *process* _NAME_ section in a group manages a program that stays in the foreground. _NAME_ must differ from the names of the *script* and
@@ -467,6 +473,9 @@ A *process* _NAME_ section in a group manages a program that stays in the foregr
 *optional* = *yes*|*no*
 	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
+*stopped* = *yes*|*no*
+	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+
 ## script
 
 A *script* _NAME_ section in a group names a program that haven calls to start a service, to stop it, and to query its status.
@@ -496,6 +505,9 @@ A *script* _NAME_ section in a group names a program that haven calls to start a
 
 *optional* = *yes*|*no*
 	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+
+*stopped* = *yes*|*no*
+	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
 
 # LIMITS
 

@@ -291,12 +291,12 @@ static bool is_state(const char *state, const char *name)
         return strcmp(state, name) == 0;
 }
 
-/* Returns true if the view has the state of any of the group's resources. Only the group's owner knows these
- * states. */
-static bool has_resource_states(const struct view_group *g)
+/* Returns true if any of the group's resources has a known state other than `except`. Only the group's owner
+ * knows these states, but every node knows which resources are kept stopped. */
+static bool has_resource_states(const struct view_group *g, const char *except)
 {
         for (int i = 0; i < g->resource_count; i++)
-                if (!is_state(g->resource[i].state, "unknown"))
+                if (!is_state(g->resource[i].state, "unknown") && !is_state(g->resource[i].state, except))
                         return true;
         return false;
 }
@@ -499,10 +499,10 @@ static void print_group(const struct styled_output *p, const struct view_group *
         fputc('\n', p->to);
         print_failure(p, g, indent);
         print_last_failover_drill(p, &g->drill, indent);
-        if (has_resource_states(g)) {
+        if (has_resource_states(g, ""))
                 print_resources(p, g, indent);
+        if (has_resource_states(g, "stopped"))
                 print_group_checks(p, g, indent);
-        }
         print_replicas(p, g, indent);
         print_failover_forecast(p, &g->forecast, indent);
         print_why_group_cannot_freeze(p, &g->freezing, indent);

@@ -31,6 +31,7 @@ struct config_resource {
         /* In a switchover, the new node may start the resource before the old node has stopped it. */
         bool warm;
         bool optional; /* A failure is retried, and affects nothing else. */
+        bool stopped;  /* The group runs without starting the resource. */
 
         /* Only the member for `kind` is valid. Code that is not certain of the type must use the
          * config_as_*() functions. */
@@ -60,7 +61,7 @@ bool config_type_is_replicated(enum resource_type_id kind);
 /* Returns true if the group counts as running without the resource, and no other resource depends on it. */
 static inline bool config_resource_is_independent(const struct config_resource *r)
 {
-        return r->optional;
+        return r->optional || r->stopped;
 }
 
 /* Returns true if the type's settings are a struct config_database_resource. */

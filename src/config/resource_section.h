@@ -35,7 +35,9 @@
 /* The settings of the types whose resources can be independent of their group (resource.h). */
 #define INDEPENDENCE_SETTINGS(section)                                                                       \
         OPTIONAL_SETTING(section, "optional", value_type_optional_bool, optional, "no",                      \
-                         .help = "whether the group keeps running if the resource fails")
+                         .help = "whether the group keeps running if the resource fails"),                   \
+                OPTIONAL_SETTING(section, "stopped", value_type_optional_bool, stopped, "no",                \
+                                 .help = "whether the resource is kept stopped while its group runs")
 
 /* The settings that services, processes and scripts have in common. */
 #define PROGRAM_SETTINGS(section)                                                                            \

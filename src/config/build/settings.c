@@ -157,7 +157,8 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
                                      schema_section_has_title(e->keyword) ? " NAME" : "");
                 return;
         }
-        if (config_parse_resource_type(name) != RESOURCE_NONE && strcmp(e->keyword, "optional") == 0) {
+        if (config_parse_resource_type(name) != RESOURCE_NONE &&
+            text_list_contains("optional,stopped", e->keyword)) {
                 config_error(t, e->place,
                              "%s: '%s' is not allowed, because a group must not run without a resource of "
                              "this type; only address, service, process, script and ocf accept the setting",

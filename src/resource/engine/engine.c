@@ -428,6 +428,8 @@ static const char *resource_status_detail(const struct resource *r)
 
         if (resource_independent_failure(r))
                 return resource_independent_failure(r);
+        if (r->config.stopped && r->state == RESOURCE_STOPPED && !r->stray)
+                return ENGINE_KEPT_STOPPED_TEXT;
         if (detail)
                 return detail;
         if (d && director_is_active(d) && director_error_text(d)[0])
@@ -466,6 +468,8 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
         const char *shown = r->ops->status_name ? r->ops->status_name(r) : resource_group_migration_state(g);
         if (resource_independent_failure(r) && r->state != RESOURCE_STARTING)
                 shown = "failed";
+        else if (r->config.stopped)
+                shown = NULL;
         return (struct engine_resource_view){
                 .name = r->config.name,
                 .kind = r->ops->name,

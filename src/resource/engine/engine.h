@@ -273,6 +273,8 @@ bool engine_group_is_changed(const struct config_group *old, const struct config
 const struct config_group *engine_find_changed_group(const struct config *old, int node,
                                                      const struct config *config);
 
+#define ENGINE_KEPT_STOPPED_TEXT "kept stopped (setting 'stopped = yes')"
+
 /* The state of one resource, for the status output and the shared memory state. */
 struct engine_resource_view {
         const char *name;

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
+#include "config/output/diff.h"
 #include "config/parser/syntax_tree.h"
 #include "tools/cli/failure_simulation.h"
 
@@ -48,7 +49,24 @@ static void add_effect(json_t *effects, const char *group, const char *effect, j
                               json_pack("{s:s, s:s, s:o}", "group", group, "effect", effect, "text", text));
 }
 
-static json_t *describe_restart(const json_t *resources)
+/* Returns whether the groups differ only in independent resources, or in which resources are independent. */
+static bool changes_only_independent_resources(const struct config_group *a, const struct config_group *b)
+{
+        if (a->resource_count != b->resource_count)
+                return false;
+        for (size_t i = 0; i < a->resource_count; i++) {
+                const struct config_resource *x = &a->resource[i], *y = &b->resource[i];
+                struct config_resource switched = *x;
+                switched.optional = y->optional;
+                switched.stopped = y->stopped;
+                if (!config_resource_equal(&switched, y) &&
+                    !(config_resource_is_independent(x) && config_resource_is_independent(y)))
+                        return false;
+        }
+        return true;
+}
+
+static json_t *describe_restart(const json_t *resources, bool alone)
 {
         char text[1024] = "";
         size_t used = 0;
@@ -59,8 +77,9 @@ static json_t *describe_restart(const json_t *resources)
         for (size_t i = 0; i < json_array_size(resources); i++)
                 used += text_format(text + used, sizeof(text) - used, "%s%s", i ? ", " : "",
                                     json_string_value(json_array_get(resources, i)));
-        return json_sprintf(
-                "starts, stops or restarts %s, and can restart the resources that are listed later", text);
+        return json_sprintf("starts, stops or restarts %s%s", text,
+                            alone ? "; its other resources keep running"
+                                  : ", and can restart the resources that are listed later");
 }
 
 json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
@@ -88,7 +107,9 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                         add_effect(effects, g->name, "moves",
                                    json_sprintf("moves from %s to %s if that node is eligible", owner, best));
                 else if (resources)
-                        add_effect(effects, g->name, "restarts", describe_restart(resources));
+                        add_effect(effects, g->name, "restarts",
+                                   describe_restart(resources, changes_only_independent_resources(
+                                                                       &s->config->group[old], g)));
                 else
                         add_effect(effects, g->name, "stays", json_string("is not interrupted"));
         }

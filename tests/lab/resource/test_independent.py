@@ -1,5 +1,6 @@
-"""A group keeps running without an optional resource."""
+"""A group keeps running without a resource that is optional or kept stopped."""
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -8,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM, group_text, haven_program
+from lab.haven import CALM, ECHO_PORT, group_text, haven_program, process_text
 from lab.health import problems, wait_cleared, wait_problem
 from test_detach import program
+from test_freeze import wait_code
 
 pytestmark = pytest.mark.memory
 
@@ -178,6 +180,58 @@ def test_a_node_without_the_interface_or_program_of_an_optional_resource_stays_e
     assert s.c.owner("web") == "alpha" and s.others() == others
 
 
+def test_a_stopped_resource_stays_stopped_until_the_setting_is_removed(lab, cluster):
+    s = Site(lab, cluster, "").start()
+    others, calls = s.others(), len(s.calls("helper"))
+    s.change("/helper  status", "/helper  stopped = yes  status")
+    s.wait_resource("helper", "stopped")
+    for name in NODES:
+        assert re.search(r"helper +stopped: kept stopped", s.c[name].haven("status").stdout)
+    assert "stopped = yes" in s.c.haven("restart", "web", "helper", node="alpha", check=False).stderr
+    s.restart_core()
+    assert s.others() == others
+    s.c.power_cut("alpha")
+    s.c.wait_group("client", "beta")
+    assert s.calls("helper")[calls:] == ["stop alpha"]
+    others = s.others()
+    s.change("stopped = yes", "")
+    s.wait_resource("helper", "started", "beta")
+    assert s.calls("helper")[calls:] == ["stop alpha", "start beta"] and s.others() == others
+
+
+def test_apply_stops_and_starts_an_address_and_a_checked_process_alone(lab, cluster):
+    s = Site(lab, cluster, "", process_text() + "\naddress 10.77.0.112/24 { device = front }\n"
+             'check tcp { address = 127.0.0.1  port = %d  interval = 200ms }' % ECHO_PORT).start()
+    wait_for(lambda: s.c["alpha"].status()["groups"][1]["checks"][0]["state"] == "up", 60, "the check passes")
+    others, running = s.others(), s.c.text
+
+    def has_address():
+        return "10.77.0.112" in s.c.machine("alpha").run("ip", "address").stdout
+
+    def apply(text):
+        (s.directory / "new.conf").write_text(text)
+        return s.c.machine("alpha").run(haven_program(), "-s", s.c["alpha"].socket, "apply", str(s.directory / "new.conf")).stdout
+
+    said = apply(running.replace("warm = yes", "warm = yes  stopped = yes").replace("112/24 {", "112/24 { stopped = yes "))
+    assert "process echo" in said and "its other resources keep running" in said
+    wait_problem(s.c, "group-check-down")
+    assert not has_address()
+    apply(running)
+    wait_cleared(s.c, "group-check-down")
+    assert has_address() and s.others() == others
+
+
+def test_a_group_with_a_stopped_process_is_frozen_and_resumed(lab, cluster):
+    first = process_text() + "\nprocess idle { command = /bin/false  stopped = yes }"
+    c = cluster(timing=CALM, service=None, groups=[group_text("web", ["alpha"], lab.floating(), first=first)])
+    c.start()
+    for machine in c.machines():
+        lab.silence(machine)
+    wait_code(c["alpha"], "group-frozen")
+    lab.heal()
+    wait_code(c["alpha"], "group-resumed")
+
+
 REFUSED = {
     "filesystem /srv/data { device = /dev/sdb  %s }": "must not run without a resource of this type",
     "mirror /srv/files { %s }": "must not run without a resource of this type",
@@ -190,7 +244,7 @@ REFUSED = {
 }
 
 
-@pytest.mark.parametrize("setting", ["optional"])
+@pytest.mark.parametrize("setting", ["optional", "stopped"])
 def test_a_resource_on_which_safety_depends_cannot_be_independent(tmp_path, setting):
     path = tmp_path / "haven.conf"
     for resource, cause in REFUSED.items():

@@ -27,7 +27,7 @@ static void validate_resource(struct config_tree *t, const struct config_group *
                               const struct config_resource *r)
 {
         const char *type = config_resource_type_name(r->kind), *role = find_safety_role(r);
-        const char *setting = "optional";
+        const char *setting = r->stopped ? "stopped" : "optional";
 
         if (role)
                 config_error(t, r->place,
@@ -35,7 +35,7 @@ static void validate_resource(struct config_tree *t, const struct config_group *
                              "it; remove the setting",
                              type, r->name, setting, role, g->name);
         for (const struct config_resource *guest = r + 1; guest < g->resource + g->resource_count; guest++)
-                if (config_resource_runs_in(guest, r) && !config_resource_is_independent(guest))
+                if (config_resource_runs_in(guest, r) && !guest->stopped && (r->stopped || !guest->optional))
                         config_error(t, r->place,
                                      "%s %s: %s = yes is not allowed, because ocf %s runs in it; remove the "
                                      "setting, or add it to ocf %s too",

@@ -263,7 +263,9 @@ static void add_changed_resources(const struct config_group *a, const struct con
                                             a->resource[i].name);
                 bool skip = false;
                 for (size_t k = 0; k < b->resource_count && !skip; k++)
-                        skip = resource_configs_compatible(&a->resource[i], &b->resource[k]);
+                        skip = resource_configs_compatible(&a->resource[i], &b->resource[k]) &&
+                               a->resource[i].optional == b->resource[k].optional &&
+                               a->resource[i].stopped == b->resource[k].stopped;
                 for (size_t k = 0; k < json_array_size(names) && !skip; k++)
                         skip = json_equal(json_array_get(names, k), name);
                 if (!skip)

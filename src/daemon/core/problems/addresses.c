@@ -220,8 +220,9 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                         continue;
                 if (index == 1 && bit)
                         holder = get_address_holder(core, group, now, &owner);
-                /* The network of an optional address does not count for or against a node. */
-                struct address_role role = {.group = r->optional ? 0 : bit, .holder = holder};
+                /* The network of an independent address does not count for or against a node. */
+                struct address_role role = {.group = config_resource_is_independent(r) ? 0 : bit,
+                                            .holder = r->stopped ? HOLDER_UNKNOWN : holder};
                 int link = holder == HOLDER_PEER ? find_link_on_interface(core, address_device(a),
                                                                           config_as_address(r)->ip.family)
                                                  : -1;
@@ -234,7 +235,7 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                          * conflicting host, and leaves that check to the active node. */
                         role.holder = HOLDER_UNKNOWN;
                 address_set_role(a, &role);
-                if (bit && !address_has_carrier(a))
+                if (bit && !r->stopped && !address_has_carrier(a))
                         add_interface_fault(faults, r, a, bit);
         }
 }

@@ -130,7 +130,8 @@ static void fill_resource_status(struct core *core, int group, bool here, struct
                 struct view_resource *r = &v->resource[i];
                 text_copy(r->name, sizeof(r->name), g->resource[i].name);
                 text_copy(r->kind, sizeof(r->kind), config_resource_type_name(g->resource[i].kind));
-                text_copy(r->state, sizeof(r->state), "unknown");
+                text_copy(r->state, sizeof(r->state), g->resource[i].stopped ? "stopped" : "unknown");
+                text_copy(r->text, sizeof(r->text), g->resource[i].stopped ? ENGINE_KEPT_STOPPED_TEXT : "");
                 if ((size_t)i >= engine_resource_count(core->engine, group))
                         continue;
                 struct engine_resource_view e = engine_get_resource_view(core->engine, group, (size_t)i);

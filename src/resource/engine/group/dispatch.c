@@ -41,7 +41,7 @@ void resource_group_on_lease_expired(struct resource_group *g)
 void resource_group_prepare_start(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->prepare)
+                if (g->resource[i]->ops->prepare && !g->resource[i]->config.stopped)
                         g->resource[i]->ops->prepare(g->resource[i]);
 }
 

@@ -216,6 +216,8 @@ bool group_start_skips(struct resource_group *g, struct resource *r);
  * `message` is `text` with the name of the resource. */
 bool group_on_independent_event(struct resource_group *g, struct resource *r, enum resource_event event,
                                 const char *text, const char *message);
+/* Returns true if a resource that is not optional is kept stopped. */
+bool group_lacks_needed_resource(const struct resource_group *g);
 void group_on_independent_timer(void *user);
 /* Forgets the failures of `r`, so that the next attempt is due at once. */
 void resource_reset_retries(struct resource *r);

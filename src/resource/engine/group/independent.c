@@ -1,7 +1,7 @@
 /* Runs the independent resources of a group, on which no other resource depends (config/resource.h).
  *
  * They start and stop with their group, in the usual order. While the group is up, this file cleans up after
- * their failures and starts them again, without involving the group's state. */
+ * their failures, starts them again, and keeps those with `stopped = yes` stopped, without involving the group's state. */
 #include "resource/engine/group/group_internal.h"
 
 #include "base/problem/problem.h"
@@ -92,8 +92,8 @@ bool group_on_independent_event(struct resource_group *g, struct resource *r, en
         }
         if (event == RESOURCE_EV_STARTED || event == RESOURCE_EV_FOUND_RUNNING)
                 r->retry.since = instant_now();
-        if (event == RESOURCE_EV_STOPPED && !r->retry.stopping)
-                resource_reset_retries(r);
+        if (event == RESOURCE_EV_STOPPED && (!r->retry.stopping || r->config.stopped))
+                r->retry.failures = 0;
         if (r->state == RESOURCE_STARTED || r->state == RESOURCE_STOPPED)
                 r->retry.stopping = r->retry.stop_failed = false;
         if (!config_resource_is_independent(&r->config))
@@ -104,14 +104,22 @@ bool group_on_independent_event(struct resource_group *g, struct resource *r, en
         case RESOURCE_EV_START_REFUSED:
                 text_format(cause, sizeof(cause), "%s %s did not start: %s", r->ops->name, r->config.name,
                             text);
-                if (running)
+                if (running && !r->config.stopped)
                         record_failure(g, r, cause);
                 return running;
         case RESOURCE_EV_FAILED:
                 if (instant_reached(instant_now(), instant_add(r->retry.since, RECOVERED_AFTER)))
                         resource_reset_retries(r);
-                if (running)
+                if (running && !r->config.stopped)
                         record_failure(g, r, message);
+                return running;
+        case RESOURCE_EV_STRAY:
+                if (running && r->config.stopped) {
+                        text_format(cause, sizeof(cause),
+                                    "%s %s was started outside haven, although it has stopped = yes",
+                                    r->ops->name, r->config.name);
+                        group_report_info(g, r->config.kind, cause);
+                }
                 return running;
         case RESOURCE_EV_INELIGIBLE:
         case RESOURCE_EV_ELIGIBLE:
@@ -123,8 +131,8 @@ bool group_on_independent_event(struct resource_group *g, struct resource *r, en
 
 static bool may_start(struct resource_group *g, struct resource *r)
 {
-        if (group_resource_needs_stop(r, false) || (r->maintenance && g->was_fully_started) ||
-            !wait_until(g, r->retry.due))
+        if (r->config.stopped || group_resource_needs_stop(r, false) ||
+            (r->maintenance && g->was_fully_started) || !wait_until(g, r->retry.due))
                 return false;
         if (group_waits_for_remote_stray(g, r)) {
                 group_schedule_poll(g);
@@ -136,7 +144,9 @@ static bool may_start(struct resource_group *g, struct resource *r)
 
 bool group_start_skips(struct resource_group *g, struct resource *r)
 {
-        if (!config_resource_is_independent(&r->config) || r->state == RESOURCE_STARTED)
+        if (r->config.stopped)
+                return true;
+        if (!r->config.optional || r->state == RESOURCE_STARTED)
                 return false;
         if (r->state != RESOURCE_STARTING)
                 return !may_start(g, r);
@@ -147,8 +157,10 @@ bool group_start_skips(struct resource_group *g, struct resource *r)
 
 static bool must_stop(struct resource_group *g, const struct resource *r)
 {
-        if (r->state == RESOURCE_STOP_FAILED)
+        if (r->state == RESOURCE_STOP_FAILED || (r->config.stopped && r->stray))
                 return wait_until(g, r->retry.due);
+        if (r->config.stopped)
+                return r->state != RESOURCE_STOPPED && r->state != RESOURCE_STOPPING;
         return r->state == RESOURCE_FAILED || r->probe_failed;
 }
 
@@ -160,12 +172,18 @@ static bool is_managed_here(const struct resource_group *g, const struct resourc
 
 bool group_step_independent(struct resource_group *g)
 {
+        bool later_is_stopping = false;
+
         if (g->lease_expired)
                 return false;
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (!is_managed_here(g, r) || !must_stop(g, r))
+                /* The resources that are kept stopped stop in reverse order. */
+                later_is_stopping |= r->config.stopped && r->state == RESOURCE_STOPPING;
+                if (!is_managed_here(g, r) || (r->config.stopped && later_is_stopping) || !must_stop(g, r))
                         continue;
+                if (r->stray) /* Limit the rate of a fight with whatever starts the resource. */
+                        r->retry.due = instant_add(instant_now(), DELAY_MAX);
                 r->retry.stopping = true;
                 bool more = group_stop_resource(g, r);
                 r->retry.stopping = r->state == RESOURCE_STOPPING;
@@ -179,6 +197,14 @@ bool group_step_independent(struct resource_group *g)
                         return true;
                 }
         }
+        return false;
+}
+
+bool group_lacks_needed_resource(const struct resource_group *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->config.stopped && !g->resource[i]->config.optional)
+                        return true;
         return false;
 }
 

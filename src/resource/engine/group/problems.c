@@ -27,7 +27,8 @@ static void report_resource_problems(struct resource *r, const struct problem_si
         about.group = r->group;
         about.object = object;
         /* A failure is one problem, even if a readiness check finds its cause too. */
-        if (resource_raise_independent_problem(r, &about) || !r->ops->report_problems)
+        if (resource_raise_independent_problem(r, &about) || !r->ops->report_problems ||
+            (r->config.stopped && !resource_type_of(&r->config)->is_address))
                 return;
         about.warnings_only = config_resource_is_independent(&r->config);
         r->ops->report_problems(r, &about);

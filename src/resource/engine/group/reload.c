@@ -28,7 +28,7 @@ static struct resource *take_reusable_resource(struct resource **old, size_t cou
 
 static bool has_same_independence(const struct config_resource *a, const struct config_resource *b)
 {
-        return a->optional == b->optional;
+        return a->optional == b->optional && a->stopped == b->stopped;
 }
 
 static void apply_settings_without_restart(struct resource *r, const struct config_resource *config)
@@ -36,6 +36,7 @@ static void apply_settings_without_restart(struct resource *r, const struct conf
         if (!has_same_independence(&r->config, config))
                 resource_reset_retries(r);
         r->config.optional = config->optional;
+        r->config.stopped = config->stopped;
         r->config.place = config->place;
         r->config.start_timeout = config->start_timeout;
         r->config.stop_timeout = config->stop_timeout;
@@ -341,6 +342,8 @@ const char *resource_group_restart_resource(struct resource_group *g, size_t ind
         if (group_maintenance_blocks_restart(g))
                 return "its group, or a group that starts after it, is in maintenance on this node; end the maintenance that 'haven status' shows, or restart the resource manually";
         struct resource *first = g->resource[index];
+        if (first->config.stopped)
+                return "it has stopped = yes; remove that setting to start it";
         resource_reset_retries(first);
         for (size_t i = index; i < g->count; i++)
                 if ((i == index || depends_on(g->resource[i], first)) &&

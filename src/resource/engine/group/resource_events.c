@@ -282,7 +282,8 @@ bool resource_group_on_check_failed(struct resource_group *g, const char *text, 
 {
         size_t i = 0;
 
-        if (group_maintenance_defers_recovery(g, 0))
+        /* The check might test the resource that the operator keeps stopped. */
+        if (group_maintenance_defers_recovery(g, 0) || group_lacks_needed_resource(g))
                 return false;
         g->untouched_by_reload = false;
         if (g->state != GROUP_UP || !g->was_fully_started || group_is_migrating(g))
