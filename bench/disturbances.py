@@ -185,26 +185,28 @@ def table(family: str, kinds: list[type[Product]], trials: list[Trial], a: argpa
     return "\n".join(lines)
 
 
-def available(names: list[str]) -> list[type[Product]]:
+def available(wanted: list) -> list:
+    """Returns the kinds of products that can run on this machine, after installing their packages."""
     kinds = []
-    for name in names:
-        kind = ALL[name]
+    for kind in wanted:
         is_installed = kind.programs and all(map(shutil.which, kind.programs))
         why = (None if is_installed else debian.ensure(kind.packages)) or kind.missing()
         if why:
-            print("%s is left out: %s" % (name, why), file=sys.stderr)
+            print("%s is left out: %s" % (kind.name, why), file=sys.stderr)
         else:
             kinds.append(kind)
     return kinds
 
 
-def run_all(kinds: list[type[Product]], a: argparse.Namespace) -> list[Trial]:
-    jobs = [(Trial(kind.name, name, length, run + 1), a.logs) for run in range(a.runs) for length in sorted(a.lengths, reverse=True)
-            for name in a.disturbances for kind in kinds]
+def run_in_parallel(run: Callable, planned: list, kinds: list, a: argparse.Namespace) -> list:
+    """Calls run((trial, log directory)) for each planned trial in a process of its own, and returns the finished trials."""
+    if a.logs:
+        os.makedirs(a.logs, exist_ok=True)
+    jobs = [(trial, a.logs) for trial in planned]
     versions = {package: debian.version(package) for kind in kinds for package in kind.packages}
     trials = []
     with multiprocessing.get_context("fork").Pool(a.jobs, maxtasksperchild=1) as pool:
-        for trial in pool.imap_unordered(run_trial, jobs):
+        for trial in pool.imap_unordered(run, jobs):
             trials.append(trial)
             print("%3d/%d %s" % (len(trials), len(jobs), trial), file=sys.stderr, flush=True)
             if a.json:
@@ -216,10 +218,10 @@ def run_all(kinds: list[type[Product]], a: argparse.Namespace) -> list[Trial]:
 
 def main(a: argparse.Namespace) -> int:
     """Runs the matrix and prints its tables. Returns 1 if a product was left out or a trial has failed."""
-    begin, kinds = time.monotonic(), available(a.subjects)
-    if a.logs:
-        os.makedirs(a.logs, exist_ok=True)
-    trials = run_all(kinds, a)
+    begin, kinds = time.monotonic(), available([ALL[name] for name in a.subjects])
+    trials = run_in_parallel(run_trial, [
+        Trial(kind.name, name, length, run + 1) for run in range(a.runs) for length in sorted(a.lengths, reverse=True)
+        for name in a.disturbances for kind in kinds], kinds, a)
     for family in dict.fromkeys(kind.family for kind in kinds):
         print(table(family, [kind for kind in kinds if kind.family == family], trials, a), end="\n\n")
     done = [trial for trial in trials if not trial.error]
