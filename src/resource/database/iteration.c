@@ -205,6 +205,10 @@ static void update_data_marker_file(struct data_context *d)
 
         if (!d->has_desired || d->empty || d->observed.data < DATA_REPLICA_UNVERIFIED)
                 return;
+        /* Data that the cluster has just chosen gets its marker with the promotion. An earlier marker would
+         * make it look like a replica's data, which must never have belonged to a primary. */
+        if (w->mark && w->begin != DATA_START_VERIFIED && !epoch_equal(w->epoch, d->persistent.led))
+                return;
         if (!w->mark) {
                 if (d->observed.data != DATA_REPLICA_VERIFIED && !d->persistent.seen_out) {
                         d->persistent.seen_out = true;

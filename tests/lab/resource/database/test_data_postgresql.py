@@ -279,6 +279,25 @@ def test_restored_backup(group):
     writer.check()
 
 
+def test_chosen_data_is_marked_only_with_its_promotion(group):
+    """After a reload, a node can hold the group before it asks for the promotion."""
+    g = group("alpha", "beta")
+    alpha = g.nodes["alpha"]
+    as_postgres(PROGRAMS + "/initdb", "-D", alpha.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
+    by_hand(alpha, "start")
+    alpha.ask("create database shop")
+    by_hand(alpha, "stop")
+    g.start()
+    alpha.until("is found", data="found")
+    g.number += 1
+    g.decide(["alpha"])
+    for _ in range(2):
+        alpha.want("follow", owner="alpha", begin="chosen")
+        alpha.until("is not marked yet", data="found")
+    alpha.want("lead", owner="alpha", begin="chosen")
+    alpha.until("leads", role="leader", epoch=g.epoch, data="marked")
+
+
 def test_existing_server_is_taken_over(group):
     """One that runs since before haven, with a database of its own, starts again once, and keeps what is its."""
     g = group("alpha", "beta")
