@@ -153,7 +153,7 @@ static void handle_events_request(struct api *api, struct api_client *c, const s
                         c,
                         api_error_response(
                                 API_ERROR_NOT_SUPPORTED,
-                                "this havend does not record events (it might be a witness, which only breaks quorum ties); run the command on a cluster node"));
+                                "this havend does not record events (it might be a witness); run the command on a cluster node"));
                 return;
         }
         journal_read(api->journal, r->after, r->count, send_event, c);
@@ -254,12 +254,10 @@ void api_handle_request(struct api *api, struct api_client *c, const char *line,
         case REQUEST_EXPLAIN: handle_explain_request(api, c, &r); return;
         case REQUEST_SIMULATE: handle_simulate_request(api, c, &r); return;
         case REQUEST_LVS:
-                api_client_send(c,
-                                api->hooks.lvs
-                                        ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
-                                        : api_error_response(
-                                                  API_ERROR_NOT_SUPPORTED,
-                                                  "no director (load balancer) is configured on this node"));
+                api_client_send(
+                        c, api->hooks.lvs ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
+                                          : api_error_response(API_ERROR_NOT_SUPPORTED,
+                                                               "no director is configured on this node"));
                 return;
         default:
                 if (api->hooks.on_command && request_is_command(&r))

@@ -366,7 +366,7 @@ void tuning_update_as_leader(struct cluster *c)
                 snprintf(why, sizeof(why), "no heartbeat delay was observed");
         bool low = dead.us < before.us && dead.us != limit.dead.us && p.worst.worst_delay.us;
         cluster_log(c, EVENT_TIMING, CODE_TIMING_TUNED, "",
-                    "failure timeout (setting 'dead') automatically changed from %s to %s: %s%s",
+                    "failure timeout automatically changed from %s to %s: %s%s",
                     duration_format_exact(before, from), duration_format_exact(dead, to),
                     low ? "heartbeat delays are low; in the worst recent case, " : "", why);
 }

@@ -126,10 +126,9 @@ static void build_arbiter(struct config_tree *t, const struct config_entry *e, s
         struct setting_target to = {.object = &c->arbiter, .config = c};
 
         if (c->arbiter.place.line) {
-                config_report_duplicate(
-                        t, e, config_arbiter_type_name(c->arbiter.type), c->arbiter.place,
-                        "a cluster can have only one arbiter (quorum tiebreaker); remove one of the "
-                        "arbiter sections");
+                config_report_duplicate(t, e, config_arbiter_type_name(c->arbiter.type), c->arbiter.place,
+                                        "a cluster can have only one arbiter; remove one of the "
+                                        "arbiter sections");
                 return;
         }
         c->arbiter.place = e->place;

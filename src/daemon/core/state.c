@@ -102,7 +102,7 @@ bool core_is_saved_state_supported(const struct persistent_state *state)
         if (state->document.feature_level <= release_max_feature_level())
                 return true;
         fprintf(stderr,
-                "the cluster uses feature level %u (the version of the cluster protocol), but haven %s supports only level %u; a downgrade is not possible, so install the newer release\n",
+                "the cluster uses feature level %u, but haven %s supports only level %u; a downgrade is not possible, so install the newer release\n",
                 state->document.feature_level, HAVEN_VERSION, release_max_feature_level());
         return false;
 }

@@ -32,7 +32,7 @@ static const struct problem_type web_server_failed = {
         .code = "web-server-failed",
         .severity = SEVERITY_WARNING,
         .remedy =
-                "fix the error that haven-web (the dashboard server) reports in that node's log; havend restarts haven-web automatically",
+                "fix the error that haven-web reports in that node's log; havend restarts haven-web automatically",
 };
 
 struct web_process {

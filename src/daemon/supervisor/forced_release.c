@@ -219,9 +219,8 @@ void supervisor_remove_lease_gate(struct supervisor *s)
                 return;
         int error = lease_gate_detach_all(text_hash(s->options.run_dir));
         if (error)
-                log_warning(
-                        "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at least one interface: %s",
-                        strerror(-error));
+                log_warning("cannot remove haven's eBPF lease filter from at least one interface: %s",
+                            strerror(-error));
 }
 
 static bool is_core_or_guard(int pid)

@@ -237,7 +237,7 @@ static void withhold_keepalive(struct supervisor *s, instant now)
                         "watchdog: keepalives stopped because %s; unless the keepalives resume, the machine is reset in %s",
                         atomic_load(&s->shared->reset_wanted)
                                 ? "a reset was requested"
-                                : "this node's permission to run groups (lease) expired before all resources were stopped",
+                                : "this node's lease expired before all resources were stopped",
                         duration_format(span_ms(span_to_ms(span_between(now, resets_at))), left));
         s->keepalives_stopped = true;
         /* Check again soon, so that the keepalives resume if all resources stop before the watchdog fires. */

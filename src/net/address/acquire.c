@@ -61,10 +61,8 @@ void vip_acquire_now(struct address *a, instant now)
         /* The lease might have been renewed during the probe or the wait for an interface. */
         a->lease_end = instant_max(a->lease_end, a->manager->lease_end);
         if (vip_is_lease_expired(a, now)) {
-                vip_acquire_retry_later(
-                        a, now,
-                        "not assigned: waiting for the cluster to renew this node's permission to run "
-                        "groups (lease)");
+                vip_acquire_retry_later(a, now,
+                                        "not assigned: waiting for the cluster to renew this node's lease");
                 return;
         }
         if (vip_gate_is_attach_pending(a->manager, a->ifindex)) {
@@ -201,7 +199,7 @@ void address_adopt(struct address *a, instant lease_end)
 
                 address_fail_acquire(a, ADDRESS_ABSENT, "cannot keep %s on %s: %s", ip_format(&a->ip, ip),
                                      a->device,
-                                     r == -ETIME ? "this node's permission to run groups (lease) has expired"
+                                     r == -ETIME ? "this node's lease has expired"
                                                  : describe_add_address_error(a, r, cause));
                 return;
         }

@@ -327,8 +327,7 @@ void address_expire_lease(struct address *a)
         if (address_is_held(a))
                 vip_gate_add_address(a->manager, &a->ip, a->prefix, false);
         else if (a->state == ADDRESS_PROBING)
-                address_reset(a, ADDRESS_ABSENT,
-                              "not assigned: this node's permission to run groups (lease) expired");
+                address_reset(a, ADDRESS_ABSENT, "not assigned: this node's lease expired");
 }
 
 void address_announce(struct address *a)

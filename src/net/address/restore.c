@@ -85,11 +85,9 @@ void vip_handle_missing_address(struct address *a)
         if (a->due[VIP_TASK_RESTORE].us != INSTANT_NEVER.us)
                 return;
         if (vip_is_lease_expired(a, now)) {
-                address_reset(a, ADDRESS_ABSENT,
-                              "not assigned: this node's permission to run groups (lease) expired");
-                address_emit_event(
-                        a, ADDRESS_EV_RELEASED,
-                        "this node's permission to run groups (lease) expired, and the kernel removed the address");
+                address_reset(a, ADDRESS_ABSENT, "not assigned: this node's lease expired");
+                address_emit_event(a, ADDRESS_EV_RELEASED,
+                                   "this node's lease expired, and the kernel removed the address");
         } else if (instant_before(now, a->kernel_lifetime_end)) {
                 handle_external_removal(a, now);
         } else if (restore_address(a, now)) {

@@ -185,7 +185,7 @@ int fence_agent_prepare(const struct config *c, const struct config_fence *f, in
         if (config_fence_is_poison_pill(f) && !pill) {
                 snprintf(
                         text, FENCE_AGENT_TEXT_SIZE,
-                        "cannot send a reset request (poison pill) through the shared disk from this node, because the program haven-fence-disk or the cluster key is unavailable");
+                        "cannot send a poison pill through the shared disk from this node, because the program haven-fence-disk or the cluster key is unavailable");
                 return -ENOSYS;
         }
         if (config_fence_is_poison_pill(f))

@@ -278,10 +278,9 @@ static int send_pill_and_await_reset(const struct pill_agent *g, struct pill_nod
         if (sign == TARGET_BOOT_ID_DIFFERS)
                 return print_result(
                         1,
-                        "cannot confirm that the node was reset, because the poison pill (reset request) was addressed to a different boot ID; the pill was erased from the disk");
-        return print_result(
-                1, "the node did not accept the poison pill (reset request), so it is down or cannot "
-                   "reach the disk; the request was erased from the disk");
+                        "cannot confirm that the node was reset, because the poison pill was addressed to a different boot ID; the pill was erased from the disk");
+        return print_result(1, "the node did not accept the poison pill, so it is down or cannot "
+                               "reach the disk; the request was erased from the disk");
 }
 
 static int run_off_action(const struct pill_agent *g)
@@ -290,11 +289,10 @@ static int run_off_action(const struct pill_agent *g)
         enum disk_decode_result is = read_target_status(g, &status);
 
         if (is != DISK_OK)
-                return print_result(
-                        1,
-                        "cannot confirm that the node checks the disk for poison pills (reset requests), "
-                        "because its status block on the disk is not valid: %s",
-                        disk_decode_result_text(is));
+                return print_result(1,
+                                    "cannot confirm that the node checks the disk for poison pills, "
+                                    "because its status block on the disk is not valid: %s",
+                                    disk_decode_result_text(is));
         return can_watchdog_guarantee_reset(g, &status) ? send_pill_and_await_reset(g, &status) : 1;
 }
 
@@ -310,11 +308,10 @@ static int run_status_action(const struct pill_agent *g)
                 return print_result(1, "cannot write to %s: %s", g->params->device, strerror(-error));
         enum disk_decode_result is = read_target_status(g, &first);
         if (is != DISK_OK)
-                return print_result(
-                        1,
-                        "cannot confirm that the node checks the disk for poison pills (reset requests), "
-                        "because its status block on the disk is not valid: %s",
-                        disk_decode_result_text(is));
+                return print_result(1,
+                                    "cannot confirm that the node checks the disk for poison pills, "
+                                    "because its status block on the disk is not valid: %s",
+                                    disk_decode_result_text(is));
         instant until = instant_add(instant_now(), STATUS_UPDATE_TIMEOUT);
         while (instant_before(instant_now(), until)) {
                 sleep_ms(POLL_INTERVAL_MS);
@@ -322,7 +319,7 @@ static int run_status_action(const struct pill_agent *g)
                         return can_watchdog_guarantee_reset(g, &now)
                                        ? print_result(
                                                  0,
-                                                 "the node can be fenced: it is checking the disk for poison pills (reset requests)")
+                                                 "the node can be fenced: it is checking the disk for poison pills")
                                        : 1;
         }
         return print_result(

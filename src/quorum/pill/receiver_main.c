@@ -59,13 +59,11 @@ static void accept_pill(struct pill_receiver *p, uint8_t from, uint64_t number)
 {
         if (pwrite(p->marker_fd, p->status.boot, PILL_BOOT_ID_SIZE, 0) != PILL_BOOT_ID_SIZE ||
             fdatasync(p->marker_fd) == -1)
-                log_error(
-                        "pill: cannot save a record of the received poison pill (a request to reset this machine): %s",
-                        strerror(errno));
+                log_error("pill: cannot save a record of the received poison pill: %s", strerror(errno));
         atomic_store(&p->shared_state->reset_wanted, RESET_REASON_POISON_PILL);
         send(CORE_SOCKET_FD, &from, sizeof(from), MSG_NOSIGNAL | MSG_DONTWAIT);
         p->status.taken = number;
-        log_error("pill: received a poison pill (a reset request on the shared disk) from node "
+        log_error("pill: received a poison pill from node "
                   "number %u; resetting this machine",
                   from + 1U);
 }

@@ -221,7 +221,7 @@ static void init_mirror(void)
         int error = manifest_open(m->manifest_path, true, &m->manifest);
         if (error)
                 fatal_error(
-                        "%s: cannot open the manifest (file index) %s: %s; make sure that its directory is writable and has free space",
+                        "%s: cannot open the manifest %s: %s; make sure that its directory is writable and has free space",
                         mirror_main.settings.path, m->manifest_path, strerror(-error));
 }
 

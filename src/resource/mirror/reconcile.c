@@ -191,13 +191,13 @@ static void rebuild_manifest(void)
         struct mirror *m = &mirror_main.mirror;
 
         log_warning(
-                "%s: the manifest (file index) %s is damaged; rebuilding it from the mirrored files; the files themselves are not changed",
+                "%s: the manifest %s is damaged; rebuilding it from the mirrored files; the files themselves are not changed",
                 mirror_main.settings.path, m->manifest_path);
         mirror_main.rebuild_at = mirror_now_ms() + REBUILD_INTERVAL_MS;
         mirror_main.rebuild_error = history_rebuild_manifest(m);
         if (mirror_main.rebuild_error)
                 log_error(
-                        "%s: cannot rebuild the manifest (file index) %s: %s; check that disk for errors and free space; haven tries again in 30 s",
+                        "%s: cannot rebuild the manifest %s: %s; check that disk for errors and free space; haven tries again in 30 s",
                         mirror_main.settings.path, m->manifest_path, strerror(-mirror_main.rebuild_error));
         close_tree();
         mirror_main.retry_open_at = 0;

@@ -453,7 +453,7 @@ def test_check_tells_good_from_bad(good, tmp_path):
     assert re.search(r"arbiter \w+ \(weak\): a network partition can run a group on both sides", fine.stdout)
     alone = tmp_path / "alone.conf"
     alone.write_text(re.sub(r"(?m)^arbiter .*\n", "", good.read_text()))
-    assert "(split brain); to prevent this, add a node, or add an arbiter (tiebreaker) of type witness," in haven("check", str(alone)).stdout
+    assert "(split brain); to prevent this, add a node, or add an arbiter of type witness," in haven("check", str(alone)).stdout
     three = tmp_path / "three.conf"
     three.write_text(alone.read_text() + "node gamma { address = {10.0.0.3, fd00::3} }\n")
     assert "prevents split brain; if you change to an even number of nodes, you must add an arbiter" in haven("check", str(three)).stdout

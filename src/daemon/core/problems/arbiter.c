@@ -89,11 +89,10 @@ static void raise_arbiter_state_lost(const struct problem_sink *to, bool outdate
         if (outdated)
                 problem_raise(
                         &about, &arbiter_state_outdated,
-                        "the arbiter (quorum tiebreaker) cannot vote, because its saved state is out of date; it might have been restored from a backup");
+                        "the arbiter cannot vote, because its saved state is out of date; it might have been restored from a backup");
         else
-                problem_raise(
-                        &about, &arbiter_state_lost,
-                        "the arbiter (quorum tiebreaker) cannot vote, because it has no saved state (the record of its earlier votes in leader elections)");
+                problem_raise(&about, &arbiter_state_lost,
+                              "the arbiter cannot vote, because it has no saved state");
 }
 
 static void check_strong_arbiter(struct core *core, const struct problem_sink *to)

@@ -109,10 +109,9 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 about.node = core->config->node[i].name;
                 about.object = object;
                 text_format(object, sizeof(object), "node %s", about.node);
-                problem_raise(
-                        &about, &report_missing,
-                        "%s is online but has not reported the results of its readiness checks (the self-tests that show whether it could take over)",
-                        about.node);
+                problem_raise(&about, &report_missing,
+                              "%s is online but has not reported the results of its readiness checks",
+                              about.node);
         }
 }
 

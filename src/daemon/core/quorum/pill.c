@@ -52,7 +52,7 @@ static void reset_if_pill_received(struct core *core, const char *mark)
         if (read(fd, noted, sizeof(noted)) == PILL_BOOT_ID_SIZE && pill_read_boot_id(boot) == 0 &&
             memcmp(noted, boot, PILL_BOOT_ID_SIZE) == 0) {
                 log_error(
-                        "pill: this machine must be reset, because it has received a poison pill (another node's fencing request on the shared disk) since it booted");
+                        "pill: this machine must be reset, because it has received a poison pill since it booted");
                 atomic_store(&core->inherited.shared->reset_wanted, RESET_REASON_POISON_PILL);
         }
         close(fd);
@@ -122,7 +122,7 @@ static void receive_pill_report(struct core *core)
                 return;
         core_log_event(
                 core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
-                "resetting this node: another node has written a poison pill (a fencing request) for this node to the shared disk");
+                "resetting this node: another node has written a poison pill for this node to the shared disk");
         if (core->inherited.shared->wake_fd != -1)
                 eventfd_write(core->inherited.shared->wake_fd, 1);
 }

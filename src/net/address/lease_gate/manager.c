@@ -38,12 +38,10 @@ static void record_attach_result(struct net_interface *link, int error)
                 error = 0;
         if (error < 0 && error != link->hook_error)
                 log_error(
-                        "cannot attach haven's eBPF packet filter to %s: %s. Without the filter, this node might keep answering on its virtual IPs on that interface for a short time if haven hangs",
+                        "cannot attach haven's eBPF lease filter to %s: %s. Without the filter, this node might keep answering on its virtual IPs on that interface for a short time if haven hangs",
                         link->name, lease_gate_attach_error_text(error));
         else if (error == 0 && link->hook_error != 0 && !link->hook_excluded)
-                log_info(
-                        "haven's eBPF packet filter, which blocks virtual IPs if haven hangs, is now attached to %s",
-                        link->name);
+                log_info("haven's eBPF lease filter is now attached to %s", link->name);
         link->hook_error = error;
         link->hook_pending = false;
 }
@@ -301,10 +299,9 @@ void vip_gate_close(struct vip_manager *t, uint32_t instance)
         unload_gate(t);
         int r = lease_gate_detach_all(instance);
         if (r < 0)
-                log_warning(
-                        "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at "
-                        "least one interface: %s; 'bpftool net' lists the filters that remain",
-                        strerror(-r));
+                log_warning("cannot remove haven's eBPF lease filter from at "
+                            "least one interface: %s; 'bpftool net' lists the filters that remain",
+                            strerror(-r));
 }
 
 void vip_gate_disable(struct vip_manager *t, uint32_t instance)

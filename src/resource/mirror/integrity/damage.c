@@ -138,7 +138,7 @@ void damage_discard_all(const char *tree)
 
         while (damage_next(d.inode, &d)) {
                 log_warning(
-                        "%s/%s did not match its checksum and might be damaged. haven now replicates the file without repairing it, because the manifest (file index) with the checksums was lost. Compare the file with a backup or with the quarantined versions on the replicas ('haven files')",
+                        "%s/%s did not match its checksum and might be damaged. haven now replicates the file without repairing it, because the manifest with the checksums was lost. Compare the file with a backup or with the quarantined versions on the replicas ('haven files')",
                         tree, text_sanitize(d.path));
                 damage_remove(d.inode);
         }

@@ -220,7 +220,7 @@ static void resend_files_in_new_timeline(struct mirror_primary *l, const struct 
 
         mirror_server_stop(
                 m->server,
-                "is restarting replication to correct its manifest (file index); this replica reconnects automatically");
+                "is restarting replication to correct its manifest; this replica reconnects automatically");
         l->serving = false;
         repair_state.publish_at = mirror_now_ms() + REPUBLISH_INTERVAL_MS;
         manifest_begin(m->manifest);

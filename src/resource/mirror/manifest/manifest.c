@@ -182,7 +182,7 @@ static void record_sqlite_error(struct manifest *m, const char *what)
                 manifest_set_damaged(true);
         if (m->error != m->logged_error)
                 log_error(
-                        "manifest: %s: %s; haven cannot use the mirror's file index (manifest); check the disk of the state directory for errors and free space",
+                        "manifest: %s: %s; haven cannot use the mirror's manifest; check the disk of the state directory for errors and free space",
                         what, sqlite3_errmsg(m->db));
         m->logged_error = m->error;
 }

@@ -610,7 +610,7 @@ static bool run_iteration(struct mirror_primary *l)
         if (error && error != -ECANCELED) {
                 mirror_set_status_text(
                         m,
-                        "cannot write the manifest (file index) %s: %s; replication is interrupted until that disk is writable and has free space",
+                        "cannot write the manifest %s: %s; replication is interrupted until that disk is writable and has free space",
                         m->manifest_path, strerror(-error));
                 mirror_wait_for_event(m, BUSY_SCAN_INTERVAL_MS);
         }

@@ -87,7 +87,7 @@ static void list_changes_after_version(struct list_context *l, uint64_t after)
                 manifest_close(manifest);
         }
         if (error)
-                request_fail(l->request, "cannot read the manifest (file index) %s: %s", m->manifest_path,
+                request_fail(l->request, "cannot read the manifest %s: %s", m->manifest_path,
                              strerror(-error));
 }
 

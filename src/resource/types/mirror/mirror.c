@@ -200,10 +200,8 @@ static void update_status_text(struct mirror_resource *m)
         for (char **name = m->r.config.mirror.receivers; name && *name && s->role == MIRROR_ROLE_PRIMARY;
              name++)
                 if (!mirror_is_receiver_connected(s, *name))
-                        n += text_format(
-                                m->text + n, sizeof(m->text) - n,
-                                "%sreceiver %s is not connected (a receiver is a host outside the cluster that gets a copy of the files)",
-                                n ? "; " : "", *name);
+                        n += text_format(m->text + n, sizeof(m->text) - n, "%sreceiver %s is not connected",
+                                         n ? "; " : "", *name);
 }
 
 /* Decides during the start whether this node's files are recent enough to become the primary, and sets

@@ -104,7 +104,7 @@ void cli_check_mirror_contents(const struct config_resource *mirror)
                         print_file_warning(
                                 path, e->fts_path,
                                 "is an SQLite database; haven replicates it from temporary snapshots, which need free "
-                                "disk space; see LIMITS in haven-mirror(5)");
+                                "disk space; see BUSY FILES in haven-mirror(5)");
                 } else if (e->fts_info == FTS_D && detect_database_directory(AT_FDCWD, e->fts_path)) {
                         print_file_warning(path, e->fts_path, DATABASE_DIRECTORY_MESSAGE);
                         fts_set(tree, e, FTS_SKIP);

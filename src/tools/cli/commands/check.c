@@ -85,7 +85,7 @@ const char *cli_failover_condition_text(const struct config *c, const struct con
                 return "the group fails over immediately, and a disk reservation blocks writes from the "
                        "failed node";
         if (all_fenced)
-                return "the group fails over after the node has been fenced (powered off)";
+                return "the group fails over after the node has been fenced";
         if (c->watchdog.present && !weak)
                 return "the group fails over after the watchdog has reset the node";
         *ret_by_hand = true;
@@ -208,7 +208,7 @@ static void print_quorum_guarantee(const struct config *c)
                 return;
         if (c->node_count % 2)
                 printf("quorum: a majority of the nodes, which prevents split brain; if you change to an "
-                       "even number of nodes, you must add an arbiter (tiebreaker) while havend is stopped on all nodes\n");
+                       "even number of nodes, you must add an arbiter while havend is stopped on all nodes\n");
         else if (c->arbiter.type == ARBITER_MAJORITY)
                 printf("arbiter majority (strong): quorum is %zu of the %zu nodes, which prevents split brain; "
                        "if half of the nodes fail or are cut off, the groups stop\n",
@@ -220,9 +220,9 @@ static void print_quorum_guarantee(const struct config *c)
                        kind);
         else if (c->arbiter.type == ARBITER_NONE)
                 printf("arbiter none (weak): a network partition can run a group on both sides (split "
-                       "brain); to prevent this, add a node, or add an arbiter (tiebreaker) of type witness, disk, etcd or fence\n");
+                       "brain); to prevent this, add a node, or add an arbiter of type witness, disk, etcd or fence\n");
         else
-                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain), because both sides might reach the ping targets; to prevent this, add a node, or use an arbiter (tiebreaker) of type witness, disk, etcd or fence\n",
+                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain), because both sides might reach the ping targets; to prevent this, add a node, or use an arbiter of type witness, disk, etcd or fence\n",
                        kind);
 }
 

@@ -285,12 +285,12 @@ static void print_pill_reader_status(uint8_t i, const struct node_disk_records *
                        disk_decode_result_text(s->pill_reader_status),
                        record_error_advice(s->pill_reader_status));
         else if (s->pill_reader.taken)
-                printf("node %u accepted a poison pill (a request to reset itself) %s ago; the node's watchdog timeout is %s\n",
-                       i + 1u, duration_format(time_since(s->pill_reader.written, now), age),
+                printf("node %u accepted a poison pill %s ago; the node's watchdog timeout is %s\n", i + 1u,
+                       duration_format(time_since(s->pill_reader.written, now), age),
                        duration_format(s->pill_reader.watchdog, watchdog));
         else
-                printf("node %u last checked this disk for poison pills (requests to reset itself) %s ago; %s%s\n",
-                       i + 1u, duration_format(time_since(s->pill_reader.written, now), age),
+                printf("node %u last checked this disk for poison pills %s ago; %s%s\n", i + 1u,
+                       duration_format(time_since(s->pill_reader.written, now), age),
                        s->pill_reader.watchdog.us
                                ? "its watchdog timeout is "
                                : "the node has no armed watchdog, so it cannot be fenced with a poison pill",

@@ -219,7 +219,7 @@ enum cli_status command_drill(const struct command *command, const struct argume
         if (status == CLI_OK)
                 status = simulate_failover(&d);
         if (status == CLI_OK) {
-                printf("failover complete: the outage lasted %s; a real node failure would add the time needed to detect the failure (the failure timeout, setting 'dead')\n",
+                printf("failover complete: the outage lasted %s; a real node failure would add the failure timeout\n",
                        duration_format(d.outage, outage));
                 fflush(stdout);
                 status = fail_back(&d);

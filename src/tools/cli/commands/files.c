@@ -91,7 +91,7 @@ static enum cli_status show_mirror_quarantine(const struct config_resource *r, j
                        "  Run 'haven mirror restore --quarantined %s' or 'haven mirror discard %s'.\n",
                        found.files, found.bytes, r->name, r->name);
         else
-                puts("  no quarantined files (files with changes that never reached the active node) on this node");
+                puts("  no quarantined files on this node");
         return CLI_OK;
 }
 
@@ -163,7 +163,7 @@ enum cli_status command_files(const struct command *command, const struct argume
                                           "%s has no mirror%s section named %s; 'haven files' without an argument lists the names",
                                           c->path, orders ? "" : " or drbd", a->positional[0])
                                 : cli_fail(
-                                          "%s has no mirror (replicated directory); to add one, write 'mirror /srv/www { }' in a group",
+                                          "%s has no mirror; to add one, write 'mirror /srv/www { }' in a group",
                                           c->path);
         config_free(c);
         return c ? status : CLI_FAILED;

@@ -19,7 +19,7 @@
 static const char *parse_health_response(const json_t *answer, struct view *v)
 {
         if (json_object_get(answer, "witness"))
-                return "this havend is a witness (quorum tiebreaker) and does not track cluster problems; run 'haven health' on a cluster node";
+                return "this havend is a witness and does not track cluster problems; run 'haven health' on a cluster node";
         if (view_from_json(json_object_get(answer, "view"), v) != 0)
                 return "the response from havend contains no status";
         if (!v->health[0])

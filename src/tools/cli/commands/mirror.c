@@ -146,9 +146,8 @@ static enum cli_status run_on_all_mirrors(const struct mirror_subcommand *o, con
                 status = status == CLI_OK ? run.status : status;
         }
         return any ? status
-                   : cli_fail(
-                             "%s has no mirror (replicated directory); to add one, write 'mirror /srv/www { }' in a group",
-                             c->path);
+                   : cli_fail("%s has no mirror; to add one, write 'mirror /srv/www { }' in a group",
+                              c->path);
 }
 
 static enum cli_status check_arguments(const struct command *command, const struct arguments *a,

@@ -111,7 +111,7 @@ static void convert_ldirectord(struct haresources_line *l, const char *name)
         import_append_value(im, d, "ldirectord", path);
         import_add_remark(
                 im, REMARK_CHANGED, l->directive->location, d,
-                "ldirectord became a 'director' section (haven's load balancer) that reads the existing "
+                "ldirectord became a 'director' section that reads the existing "
                 "ldirectord configuration file; to convert that file to haven's syntax, run 'haven import "
                 "ldirectord'");
 }

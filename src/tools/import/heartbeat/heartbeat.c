@@ -208,11 +208,10 @@ static void convert_ping_targets(struct heartbeat_importer *h)
                      d = directive_lookup_next(d, words[i]))
                         for (size_t w = 1 + (i == 2); w < d->count; w++) {
                                 if (h->node_count % 2)
-                                        import_add_remark(
-                                                im, REMARK_CHANGED, d->location, NULL,
-                                                "%s: no arbiter (quorum tiebreaker) was added, because a cluster of "
-                                                "%d nodes decides by majority%s",
-                                                words[i], h->node_count, gives_away);
+                                        import_add_remark(im, REMARK_CHANGED, d->location, NULL,
+                                                          "%s: no arbiter was added, because a cluster of "
+                                                          "%d nodes decides by majority%s",
+                                                          words[i], h->node_count, gives_away);
                                 else if (!arbiter) {
                                         arbiter = import_add_section(im, NULL, "arbiter", "ping");
                                         arbiter->comment = d->comment;

@@ -558,6 +558,6 @@ void pcm_convert_fencing(struct pcm_importer *p)
                         "'exclusive = data', so the importer added that setting to the groups%s",
                         p->node_count % 2 || p->arbiter
                                 ? ", except those that contain only virtual IPs"
-                                : "; with an even number of nodes, also add a witness (quorum tiebreaker)");
+                                : "; with an even number of nodes, also add a witness");
         }
 }
