@@ -2,13 +2,14 @@
 import os
 import re
 import shutil
+import subprocess
 
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM
+from lab.haven import CALM, haven_program
 from lab.health import wait_cleared, wait_problem
-from lab.tools import run
+from lab.tools import build, run
 
 from agents import PG_BIN
 from test_ocf import AGENTS, told
@@ -17,6 +18,8 @@ from test_services import resource
 
 pytestmark = [pytest.mark.memory, pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package resource-agents is not installed")]
 needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="Redis is not installed")
+FORKS = os.path.join(build(), "newer/forks/bin")
+needs_forks = pytest.mark.skipif(not os.path.isdir(FORKS), reason="packaging/newer-servers has not installed Valkey and MySQL in " + FORKS)
 
 PAIR = ("alpha", "beta")
 VIP = "10.77.0.150"
@@ -517,3 +520,66 @@ def test_replica_of_the_mariadb_agent_takes_over_from_a_node_in_standby(lab, sta
     c.haven("standby", first)
     c.wait_group("db", other(first), timeout=180)
     assert c[other(first)].sh(SQL + "'select n from test.t'").stdout == "1\n"
+
+
+@needs_redis
+@needs_forks
+def test_valkey_switchovers_lose_nothing_and_need_replication(start):
+    programs = "bin = {0}/valkey-server  client_bin = {0}/valkey-cli }}".format(FORKS)
+    c = start(GROUP % REDIS.replace("}", programs), REDIS_SETUP)
+    check_switchovers(c, "redis", "it", read_keys, [move] * 2)
+    first = c.owner("db")
+    second = other(first)
+    assert "server_name:valkey" in redis(c[first], "info server")
+    wait_replica(c, second)
+    c[first].sh("nft add element inet lab cut { 6379 }")
+    redis(c[first], "client kill type replica")
+    assert "is down" in wait_problem(c, "instance-not-replicating", node=second)["cause"]
+    assert c.haven("move", "db", second, check=False).returncode == 1
+
+
+class Mysql:
+    def __init__(self, lab, name, number):
+        self.machine = lab.add_node(name)
+        directory = os.path.join(lab.directory, name + "-mysql")
+        self.socket = directory + "/socket"
+        command = [FORKS + "/mysqld", "--no-defaults", "--user=root", "--datadir=" + directory, "--socket=" + self.socket, "--mysqlx=off",
+                   "--server-id=%d" % number, "--innodb-redo-log-capacity=8M", "--innodb-buffer-pool-size=16M", "--skip-name-resolve",
+                   "--performance-schema=off"]
+        self.machine.run(*command, "--initialize-insecure")
+        self.machine.serve("mysqld", *command)
+        wait_for(lambda: self.sql("select 1", check=False).returncode == 0, 120, "MySQL answers on " + name)
+        self.sql("set sql_log_bin = 0; create user copy identified by 'secret'; grant replication slave, replication client on *.* to copy")
+
+    def sql(self, text, check=True):
+        return self.machine.run(FORKS + "/mysql", "--no-defaults", "-S", self.socket, "-u", "root", "-e", text, check=check)
+
+    def ask(self, role, password="secret"):
+        """Returns whether the server replicates, its position, and the reason, as haven-agent prints them."""
+        parameters = {"client_binary": FORKS + "/mysql", "socket": self.socket, "replication_user": "copy", "replication_passwd": password}
+        done = subprocess.run([os.path.dirname(haven_program()) + "/haven-agent", role, "heartbeat:mysql"], capture_output=True, text=True,
+                              env={"OCF_RESKEY_" + name: value for name, value in parameters.items()}, check=False)
+        if done.returncode:
+            return False, None, done.stdout + done.stderr
+        replicates, _, history, offset, reason = done.stdout.split(" ", 4)
+        return replicates == "1", (history, int(offset)), reason
+
+
+@needs_forks
+def test_mysql_reports_its_position_and_broken_replication(lab):
+    """The agent of resource-agents 4.12 cannot set up replication on this server, so the test does."""
+    primary, replica = Mysql(lab, "alpha", 1), Mysql(lab, "beta", 2)
+    assert "not configured" in replica.ask("replica")[2]
+    assert "Access denied" in replica.ask("replica", password="wrong")[2]
+    replica.sql("change replication source to source_host = '%s', source_user = 'copy', source_password = 'secret', "
+                "get_source_public_key = 1; start replica" % primary.machine.address["front"])
+    primary.sql("create database d; flush binary logs; create table d.t (n int primary key)")
+    position = primary.ask("primary")[1]
+    wait_for(lambda: replica.ask("replica")[:2] == (True, position), 60, lambda: str((position, replica.ask("replica"))))
+    replica.sql("stop replica io_thread; insert into d.t values (1)")
+    primary.sql("insert into d.t values (1)")
+    replicates, reached, reason = replica.ask("replica")
+    assert not replicates and "I/O thread" in reason and reached == position < primary.ask("demoted")[1]
+    replica.sql("start replica")
+    wait_for(lambda: "SQL thread has stopped (error 1062)" in replica.ask("replica")[2], 60, lambda: str(replica.ask("replica")))
+    assert replica.ask("replica")[:2] == (False, position)
