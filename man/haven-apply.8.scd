@@ -28,13 +28,11 @@ this node's own configuration file, so you can edit that file in place. The clus
 reachable.
 
 First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
-nothing is changed. If all nodes accept the configuration, the command prints the changed settings, the expected effect on each group and
-the warnings of each node, and installs the files. If the files are already in effect everywhere, the command reports that and succeeds. See
-*reload* in *haven*(8) for what a change restarts.
+nothing is changed. Otherwise the command prints the changes, their expected effects and each node's warnings, and installs the files. If
+the files are already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for what a change restarts.
 
-If the change adds groups, the command waits for them to start, and prints their states. It waits at most 30 seconds, and at most a quarter
-of the *--confirm* duration. If an added group has failed or is blocked, or if its start was refused, the exit status is 1, but the new
-configuration stays in effect. A group that is still starting, or that is waiting for a node, is not an error.
+The command waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is blocked
+or was refused, the exit status is 1, but the configuration stays in effect.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon
 the change by themselves. *haven apply --list* shows whether the change was applied.
@@ -76,27 +74,18 @@ If a node's configuration files have a local edit that the change would overwrit
 and changes nothing. Merge the edit into your file, and repeat the command with *--force*. Before a node overwrites a file whose contents
 are not stored in any version, it saves a copy in the same directory as _.NAME.before-VERSION_, and reports that it has done so.
 
-If a node's files were edited while the node was offline, the node keeps them when it returns, and does not install the new version. The
-node logs an error, which *--list* also shows, and *haven status* reports that the configurations differ. The node tries to install the new
-version at least once a minute. Undo the edit, or run *haven apply --force*.
-
-To reload only one node from its local file, run *haven reload* on that node.
+A node whose files were edited while it was offline keeps them, logs an error that *--list* also shows, and retries at least once a minute.
+Undo the edit, or run *haven apply --force*.
 
 # ADDING AND REMOVING NODES
 
-To add a node, run *haven invite* _NODE_ _ADDRESS_; see *haven*(8). That command edits and applies the configuration when the new server has
-joined.
+To add a node, run *haven invite* _NODE_ _ADDRESS_; see *haven*(8).
 
-To remove a node, stop havend on it, and run *haven apply --remove-node* _NODE_ on another node. The command deletes the following from the
-main configuration file, and applies the result:
+To remove one, stop havend on it, and run *haven apply --remove-node* _NODE_ on another node. The command deletes the node's section, its
+entries in groups and fence devices, and the devices that serve no other node from the main file, and applies the result.
 
-- the node's section;
-- the node's entries in the settings *nodes* and *preference* of groups, and *node* and *plug* of fence devices;
-- the fence devices that serve no other node.
-
-If the result would be invalid, for example because an included file names the node or because a group has no other node, the command prints
-the errors and changes nothing. Edit the files yourself in that case, and run *haven apply*. If the cluster has no node of that name, the
-command reports that and succeeds.
+If the result would be invalid, for example because an included file names the node, nothing is changed; edit the files yourself. An unknown
+node is not an error.
 
 # ROTATING THE KEY
 
@@ -108,8 +97,7 @@ With *arbiter witness*, each call of *haven rotate-key* performs only one of the
 the witness after each call. After the rotation, each server outside the cluster that receives mirrored files needs a new _mirror.conf_ from
 *haven files --receiver*.
 
-With *--json*, the command prints an object with the members *changed* and *complete*. The member *complete* is true when the last step of
-the rotation has been performed.
+With *--json*, the output has *changed*, and *complete*, which is true after the last step.
 
 # COLLECTING A REPORT
 
@@ -119,16 +107,15 @@ For each node, the archive has the configuration in effect, the status, the prob
 that it cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the archive) and
 *missing* (the nodes that sent no report).
 
-The secrets that *haven check --print* hides in the configuration are also hidden in the other files of the archive. In those files, haven
-hides a secret word by word. Words of fewer than four letters or digits remain visible. The key and password files are not read. haven
-cannot recognize other secrets that your programs write to the log, so review the archive before you share it.
+The secrets that *haven check --print* hides are hidden in all files of the archive, except for words of fewer than four letters or digits.
+The key and password files are not read. haven cannot recognize other secrets that your programs write to the log, so review the archive
+before you share it.
 
 # NETWORK AND SECURITY
 
-The commands connect to the heartbeat addresses of the nodes, on the TCP port whose number is one higher than the heartbeat port (by
-default, TCP port 695). Allow that port between the nodes. A node opens the port only for 30 seconds after another node has asked for it in
-a heartbeat. The node accepts a connection only if the client connects from the address of a node and proves that it has the cluster key.
-The commands do not work through NAT or over serial links. All data is encrypted.
+The commands connect to the nodes' heartbeat addresses, on the TCP port above the heartbeat port (695 by default). A node opens the port
+only for 30 seconds after another node has asked for it in a heartbeat. The client must connect from a node's address and prove that it has
+the key, and all data is encrypted. Serial links cannot be used, and NAT only with *local-address*.
 
 Because a configuration can contain commands, root on one node can use *haven apply* to run commands as root on all nodes. So can anyone who
 has the cluster key and can use a node's address, for example root on a witness in the same network. To prevent this, set *apply = no* in

@@ -16,13 +16,9 @@ address 203.0.113.10/32 {
 
 # DESCRIPTION
 
-Most cloud networks ignore the ARP announcements with which haven normally moves a virtual IP. If an *address* section has the setting
-*provider*, haven also asks the provider's API to route the address to the active node, and keeps verifying the result. *haven.conf*(5)
-describes the settings. The built-in providers have been tested against local imitations of their APIs, not against the providers
-themselves.
-
-The requests are made by the helper process *haven-cloud*, which runs as the user *haven* or *nobody*. Each node of the group has one such
-process for all addresses that use the same URLs and credentials.
+If an *address* section of *haven.conf*(5) has a *provider*, haven asks that provider's API to route the address to the active node, and
+keeps verifying the result. The built-in providers have been tested against local imitations of their APIs, not against the providers
+themselves. _cloud.md_ is the guide.
 
 ## Start and stop
 
@@ -45,20 +41,13 @@ for 10 s while the last known holder is online, the group returns to the holder.
 
 ## Verification
 
-A node begins an assignment only while it has a valid lease (its time-limited permission to run groups). A request that was already sent
-cannot be recalled, however, and can complete after another node has taken over. The active node therefore keeps reading the assignment, and
-assigns the address again if it has moved. *haven events* reports each such repair.
+A node begins an assignment only while it has a lease, but a request can complete after another node has taken over. The active node
+therefore keeps reading the assignment, and assigns the address again if it has moved. *haven events* reports each such repair.
 
 After a start, the interval between reads begins at 1 s and doubles until it reaches *provider-interval*. The node reads at once and begins
 this sequence again when another node comes online or stops the group, when a frozen group resumes, and after a restart of
 haven-core. A group that resumes, or is adopted by a new haven-core, does not wait for that read. During maintenance, the node reads the
 assignment but does not change it.
-
-On the active node, *haven status* shows the result of the latest read with its age, and any error that has occurred since:
-
-```
-the provider routes it to this node (server 4711), read 3 s ago
-```
 
 ## Errors
 
@@ -72,8 +61,6 @@ An error of the API does not affect a running group whose address is in place. O
   follows the header Retry-After, up to 5 minutes, and is longer if the error persists.
 - If the provider refuses four assignments in a row, for example because of a missing permission, the node does not wait for
   *provider-timeout*. The group moves to another node if one is healthy, and otherwise the node keeps trying.
-
-If a start has waited for the provider for 15 s, *haven health* lists the problem *provider-unassigned*.
 
 A node keeps the provider's identifiers, the contents of the credentials file, and its temporary key or token until it has obtained new
 ones, or until havend restarts. A failover therefore works while the metadata service or the identity service is down.
@@ -194,12 +181,9 @@ The file _examples/cloud/hetzner-robot_ in the documentation directory is an exa
 
 # LIMITS
 
-The lease filter, which blocks a virtual IP in the kernel of a node whose lease has expired, has no effect on traffic that the provider
-translates to the node's own address (*aws-elastic*, *openstack-floating*). Such traffic reaches the previous node until the provider has
-moved the address. Let haven start and stop the service, so that the service does not answer there.
-
-With *arbiter ping* or *arbiter none*, both sides of a network partition can run the group. They then take the address from each other at
-every *provider-interval*. Use an arbiter that prevents split brain.
+The lease filter has no effect on traffic that the provider translates to the node's own address (*aws-elastic*, *openstack-floating*). Such
+traffic reaches the previous node until the provider has moved the address. Let haven start and stop the service, so that the service does
+not answer there.
 
 haven connects to the API directly, and does not use an HTTP proxy.
 

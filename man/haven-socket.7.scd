@@ -7,33 +7,26 @@ haven-socket - control socket protocol and JSON formats of havend
 # DESCRIPTION
 
 *havend*(8) listens on three Unix domain stream sockets in _/run/haven_. Each request and each response is one line that contains a JSON
-object. A request is either a query, which changes nothing, or a command that changes the cluster. The settings *operators*, *viewers* and
-*lockers* in *haven.conf*(5) control access.
+object. A request is a query, which changes nothing, or a command. Root and group ID 0 have full access, and the settings *operators*,
+*viewers* and *lockers* in *haven.conf*(5) admit other users.
 
 _haven.sock_
-	Accepts commands and queries from root and from the users in the *operators* setting. If *operators* is set, the users in the *viewers*
-	setting can also send queries to _haven.sock_. If *operators* is not set, the users in *viewers* must send their queries to _view.sock_.
+	Commands and queries from the *operators*. If that setting is present, also queries from the *viewers*.
 
 _view.sock_
-	Accepts queries but no commands, even from root. Root and the users in the *viewers* and *operators* settings can connect to this
-	socket.
+	Only queries, from the *viewers* and *operators*.
 
 _locks.sock_
-	Accepts lock requests from root and from the users in the *lockers* and *operators* settings. See *LOCKS*.
+	Lock requests from the *lockers* and *operators*; see *LOCKS*.
 
-On all three sockets, members of the group with ID 0 have the same access as root.
+_haven.sock_ and _view.sock_ each serve up to 32 clients, and answer each client's requests in order. A client that neither sends nor reads
+for 30 s is disconnected, unless it is waiting for more output, as after *watch*.
 
-_haven.sock_ and _view.sock_ each serve up to 32 clients at a time. A client that neither sends a request nor reads a response for 30 s is
-disconnected. This timeout does not apply to a client that has read everything and is waiting for more output from havend. An example is a
-client that waits for status updates after a *watch* query. The requests of each client are answered in order.
-
-A program that only needs to know whether a group is active on this node does not need a socket. It can use *haven active* (see *haven*(8))
-or the libhaven library (_haven.h_).
+To test whether a group is active on this node, *haven active* and libhaven (_haven.h_) need no socket.
 
 # REQUESTS
 
-A request is an object with the member *command* and the members that the command requires. If a request contains an unknown member, the
-whole request is rejected. In the tables, optional members are shown in brackets.
+A request has the member *command* and the members in the tables, where brackets mark optional ones. An unknown member is an error.
 
 ## Queries
 
@@ -62,25 +55,19 @@ whole request is rejected. In the tables, optional members are shown in brackets
 :  none
 :  { ok, *lvs* }, as printed by *haven lvs --json*
 
-In an *events* query, the member *count* is the number of most recent events to return (0 to 1000, default 20). The member *after* is an
-event's sequence number: havend returns only the events that came after that event. If *all* is true, the events of all nodes are returned.
-An *events* query that has the member *all* cannot also have the member *follow* or *after*.
+In *events*, *count* is the number of most recent events (0 to 1000, default 20), and *after* is the sequence number after which they begin.
+*all* selects the events of all nodes, and excludes *follow* and *after*.
 
-The *foresee* query simulates changes to the cluster, and reports which groups would move to which nodes, and why. In the response, the
-array *cases* has one object for each simulated change. In each of these objects, the member *what* names the simulated change: "loss",
-"standby" or "move". The members *node* and *group* of the request select what is simulated:
+*foresee* reports which groups would move where, and why. Each object in *cases* has the member *what*:
 
-- With only *node*, the query simulates two cases: the node fails (*what* is "loss"), and the node is put in standby (*what* is "standby").
-- With neither *node* nor *group*, the query simulates these two cases for each node in turn.
-- With both *group* and *node*, the query simulates moving the group to that node (*what* is "move"). If the simulated move is not possible,
-  its object in the array *cases* has two additional members: *refused*, a message that gives the reason, and *code*, the error code.
+- With *node*, there are two cases: the node fails ("loss"), and it is put in standby ("standby"). Without members, there are these two for
+  each node.
+- With *group* and *node*, the case is a "move". If that is not possible, the object has the reason in *refused* and *code*.
 
 ## Commands
 
-These requests correspond to the commands of the same name in *haven*(8). havend responds with { ok, *text* } when it has accepted the
-command. For *move*, *stop*, *start*, *clear*, *standby* and *online*, the response means only that a quorum has stored the request. The
-groups might still be stopping or starting; use a *status* or *watch* query to see when they have finished. If the requested state was
-already in effect, the response also has the member *changed* with the value false.
+These requests correspond to the commands of the same name in *haven*(8). The response { ok, *text* } means that the command was accepted;
+the groups might still be stopping or starting. If the requested state was already in effect, the response has *changed*: false.
 
 [[ *command*
 :[ *members*
@@ -121,42 +108,29 @@ already in effect, the response also has the member *changed* with the value fal
 |  admin
 :  operation, [for]; used internally by *haven-apply*(8)
 
-The member *for* is a duration such as "2h". If a *reload* request has the member *for*, havend returns to the previous configuration after
-that time, unless it has received a *confirm* command. The Boolean member *on* turns maintenance mode on or off. The Boolean member
-*accept_loss* corresponds to the option *--accept-loss* of *haven move*. The member *who* names the person who gives the command. The member
-*about* names the monitored service that the command applies to, such as "web:http". The member *server* is the address of a real server,
-with an optional port.
+*for* is a duration such as "2h"; in *reload*, it is that of *--confirm*. *on* and *accept_loss* are Boolean. *who* names the person who
+gives the command, *about* a watched service such as "web:http", and *server* a real server's address with an optional port.
 
-A *maintenance* request applies to the whole cluster, unless it has the member *group*, the members *group* and *resource*, or the member
-*node*.
+Without *group* or *node*, *maintenance* applies to the whole cluster.
 
-A *database* request begins an operation of *haven-database*(8) on the database server of one node. The default is the node that receives
-the request. The member *operation* is "pause", "resume", "restart" (of a replica), "rebuild", "adopt", "check" (which tests whether the
-server can be restarted) or "status". "adopt" requires *accept_loss*, and prepares the node's data directory for use as the primary. Unlike
-the command *haven database adopt*, the request does not move or start the group. The operation "status" is a query; all other operations
-require permission to send commands. havend responds with { ok, *database* } as soon as the operation has begun. The object *database* has
+*database* begins an operation of *haven-database*(8) on one node, by default the local one: "pause", "resume", "restart" (of a replica),
+"rebuild", "adopt", "check" (whether the server can be restarted), or the query "status". "adopt" requires *accept_loss*, and only prepares
+the data directory. The response { ok, *database* } comes as soon as the operation has begun; poll with "status". The object *database* has
 the members *role*, *text*, *paused* and *restart_pending*. It also describes the server's latest operation, if there was one, with the
-members *id*, *operation*, *state* ("running", "done" or "failed") and *error*. To find out when an operation has finished, poll with the
-operation "status".
+members *id*, *operation*, *state* ("running", "done" or "failed") and *error*.
 
 # RESPONSES
 
-A successful response has *ok*: true. The response to a failed request has *ok*: false and the members *error* and *code*. Every response,
-whether it reports success or failure, ends with the member *version*, which gives the release of havend that sent it.
+A response has *ok*: true, or *ok*: false with a message in *error* and an identifier in *code*. It ends with *version*, the release of
+havend. Messages can change between releases, but the codes of errors, events and states do not; _events-and-metrics.md_ lists them. A
+client must tolerate a missing or unknown code.
 
-*error* is a message that gives the reason and what to do. Its wording may change between releases. *code* is a machine-readable identifier
-for the error that does not change between releases, such as *unknown-command*, *permission-denied*, *not-found* or *no-leader*. The objects
-that describe events, nodes, groups and the quorum also have a *code* member. The document _events-and-metrics.md_ lists all codes. Old
-releases of havend send no codes, and later releases might add new codes, so a client must tolerate a missing or unknown code.
-
-The response to a *status* query also has the member *api*, which gives the protocol version. The current version is 1. Within a protocol
-version, members may be added, but they are never renamed and their meaning never changes. Clients should ignore members that they do not
-know.
+The response to *status* also has the protocol version in *api*, currently 1. Within a protocol version, members may be added, but they are
+never renamed and their meaning never changes. Clients should ignore members that they do not know.
 
 # STATUS AND EVENT OBJECTS
 
-*haven status --json* prints the following object, which is also the member *view* in the response to a *status* query. Its members are
-never renamed, but new members might be added.
+*haven status --json* prints this object, which is also the *view* of a *status* query:
 
 ```
 { version, revision, cluster, self, leader, term, document, promise, timing, timing_pending,
@@ -185,19 +159,17 @@ never renamed, but new members might be added.
 ```
 
 *maintenance* of a node or group
-	Present only if an individual node, group or resource was put in maintenance, as opposed to the whole cluster. For a node, the value is
-	true. For a group, the value says what is in maintenance: "group" (this group, or a group that the setting *with* ties to it), "node"
-	(the group's node) or "resource" (one of the group's resources).
+	Present only for the maintenance of a single node, group or resource. For a node, the value is true. For a group, the value says what is
+	in maintenance: "group" (this group, or a group that the setting *with* ties to it), "node" (the group's node) or "resource" (one of the
+	group's resources).
 
 *health*
-	*ok*, *warning*, *critical* or *unknown*; see *health* in *haven*(8). Old releases of havend send neither *health* nor *problems*.
+	*ok*, *warning*, *critical* or *unknown*. Old releases of havend send neither *health* nor *problems*.
 
 *problems*, *unconfirmed*, *problems_omitted*
-	*problems* lists the problems of the whole cluster, the most severe first. *unconfirmed* lists the faults that have not yet lasted long
-	enough to count as problems. *severity* is *service-down*, *redundancy-lost* or *warning*. *object* gives the type and the name of the
-	affected object, such as "service nginx". *group* and *node* are empty if the problem does not belong to one group or node. *since_us*
-	is the time at which haven first observed the fault. The document _problems.md_ lists the values of *code*. *problems* and *unconfirmed*
-	together have at most 256 entries; *problems_omitted* is the number of entries that were left out.
+	The confirmed and the unconfirmed problems of the cluster (_problems.md_), at most 256 together, and the number of those left out.
+	*object* is a type and a name, such as "service nginx". *group* and *node* can be empty. *since_us* is when the fault was first
+	observed.
 
 *version*, *revision*
 	The release of the havend that answered the query, and its git revision, if known.
@@ -208,50 +180,40 @@ never renamed, but new members might be added.
 	For a heartbeat link: *up*, *late* (no heartbeat for the time in the *warn* setting), *one-way-in* (this node receives from the peer,
 	but the peer does not receive from this node), *one-way-out* (the reverse) or *down*.
 
-	For a group: *started*, *starting*, *stopping*, *stopped*, *failed*, *blocked* (haven cannot start the group safely, for example
-	because an unreachable node might still be running it) or *unknown* (havend on the group's node was stopped with *haven detach*; see
-	*haven-maintenance*(7)).
+	For a group: *started*, *starting*, *stopping*, *stopped*, *failed*, *blocked*, or *unknown* on a detached node.
 
 	For the object *gate*, which describes the lease filter: *in-force* (active), *incomplete* (not attached to every interface),
 	*impossible* (unavailable on this node) or *off* (disabled in the configuration).
 
 *code*, *arbiter_code*
-	A stable identifier for the condition of a node, a group, the quorum or the arbiter, or empty. _events-and-metrics.md_ lists the codes.
-	The member *text* describes the same condition in words, which can change between releases.
+	The identifier of the condition that *text* describes, or empty.
 
 *running_on*
-	The reachable nodes on which the group is starting, running or stopping, separated by spaces. During a move, the list includes the
-	previous node until that node has stopped the group, whereas the member *node* names only the node that the group is assigned to.
-	*running_on* is absent if the list would be empty.
+	The reachable nodes on which the group is starting, running or stopping, separated by spaces, or absent. During a move, it includes the
+	previous node.
 
 *failure*
-	The cause of the group's last failure on the node that answers the query. The member *failed_on* lists the nodes on which the group has
-	failed. *failure* is empty if the answering node is not in that list, or if the cause is unknown.
+	The cause of the group's last failure on the answering node, if that node is in *failed_on* and the cause is known.
 
 *timing_pending*
-	True if the configuration sets a heartbeat interval (*heartbeat*) or failure timeout (*dead*) that the cluster has not applied yet.
+	True if the configured timing is not in effect yet.
 
 *unavailable*
 	The protections and features that this node lacks the privileges for. *text* gives the cause and the remedy. *RUNNING IN A CONTAINER* in
 	*havend*(8) lists the values of *name*.
 
 *survives*, *stops*
-	In the object *quorum*, the member *survives* is a message that says which further failures the cluster can tolerate. Keeping quorum
-	after a node failure does not guarantee that every group can fail over. If a group is configured for several nodes but could not fail
-	over, the message says that failover is not assured, and includes the text of *stops*. The member *stops* names the groups that no other
-	node is allowed to take over. These groups would stop after a node failure even if the cluster kept its quorum. *stops* is empty if no
-	group would stop.
+	In *quorum*, *survives* is a message about the further failures that the cluster tolerates. *stops* names the groups with several nodes
+	that would stop after a node failure nevertheless.
 
 *survives*, *failover_node*, *survives_text*
-	For a group, *survives* is true if the group would continue after a failure of its active node, and false if it would stop. *survives*
-	is null if the group is not running. It is also null while the node that would take over is still checking whether it can run the group
-	(its readiness checks). *failover_node* is the node that would take over, or empty. If *survives* is false or null for a running group,
-	*survives_text* explains why.
+	For a group, *survives* says whether it would continue after a failure of its active node. It is null if the group is not running, or a
+	readiness check has no result yet. *failover_node* is the node that would take over, or empty. If *survives* is false or null for a
+	running group, *survives_text* explains why.
 
 *survives_unverified*
-	A semicolon-separated list of the requirements for the group's failover that haven cannot test in advance. For example, haven cannot
-	test whether a fence device with *confirm* = no works. The value of *survives* assumes that these requirements are met. The list is
-	empty if there are no such requirements, or if *failover_node* is empty. The document _problems.md_ lists the cases.
+	The preconditions of the failover that haven cannot test (_problems.md_), separated by semicolons. The list is empty if *failover_node*
+	is.
 
 *freeze_configured*, *freeze_possible*, *freeze_text*
 	*freeze_possible* is true if a short disturbance would freeze the group on its active node instead of restarting it. Otherwise
@@ -265,9 +227,8 @@ never renamed, but new members might be added.
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.
 
 *silent_us*, *age_us*
-	Elapsed times in microseconds. *silent_us* is the time since the last heartbeat on the link. For a group, *age_us* is the time since the
-	group started. For a health check, *age_us* is the time since the check changed its state. In the object *quorum*, *age_us* is the time
-	since the arbiter last replied. An elapsed time is -1 if the event has not happened yet or its time is unknown.
+	Microseconds since the last heartbeat on a link, the start of a group, the last change of a check, or the arbiter's last reply; -1 if
+	there was none or the time is unknown.
 
 *since_us*
 	For a group, the time at which it started on its current node, in microseconds since 1970. The value is 0 if the group is not running
@@ -278,28 +239,21 @@ never renamed, but new members might be added.
 	assigned.
 
 *everywhere*
-	The state of the group on each node. This member is present only for groups that have the setting *everywhere = yes*.
+	The state on each node, only for a group with *everywhere = yes*.
 
 *drill*
-	An object { since_us, age_us, outage_us, from, to } that describes the last failover test. This member is present only for groups that
-	have been tested with *haven drill*.
+	The last *haven drill* of a group, if any: { since_us, age_us, outage_us, from, to }.
 
 *locks*
-	The cluster-wide locks that are in use. In each entry, *node* names the node on which a program holds the lock. *waiting* names the
-	nodes on which other programs are waiting for it. If the node that answers the query has no quorum, the lock's members *node* and
-	*waiting* might be outdated.
+	The locks in use, with the holder's *node* and the *waiting* nodes. Without a quorum, these might be outdated.
 
 *haven events --json* prints objects of the form { number, wall_us, kind, code, subject, text }. *number* is the sequence number of the
-event on the node that recorded it. *wall_us* is the time in microseconds since 1970. *code* is a machine-readable identifier for what
-happened, which does not change between releases. Events that an old release of haven recorded have no *code* member.
-*subject* is the name of the node or group that the event is about, or is empty. With *haven events --all*, each object also has the member
-*node*, which names the node that recorded the event.
+event on the node that recorded it. *wall_us* is the time in microseconds since 1970. With *--all*, each object also has the recording
+*node*.
 
 # LOCKS
 
-On _locks.sock_, each connection represents one request for one lock. Up to 128 clients can be connected at a time. Closing the connection
-cancels the request and releases the lock. If a program crashes, the kernel closes its connection, so its lock is released too. To request a
-lock, send:
+On _locks.sock_, each of up to 128 connections requests one lock, and closing it releases the lock. To request a lock, send:
 
 ```
 {"lock": "reports"}
@@ -318,16 +272,12 @@ one hour, and the default is 10000. havend responds with { lock, state }, where 
 *leaving*
 	The lock is being revoked. The program must finish its work within its *grace* time and close the connection.
 
-On an error, havend sends { ok: false, error, code } and closes the connection. After a restart of havend, a program that holds a lock must
-reconnect within 5 s to keep the lock. After reconnecting, the program sends its lock request again. The request must include the member
-*token*, with the value that havend returned when it granted the lock.
+On an error, havend sends { ok: false, error, code } and closes the connection. After a restart of havend, a holder must reconnect within
+5 s, and repeat its request with its *token*.
 
-A process that must not outlive a lock can ask havend to kill the process if this node loses the lock. The process opens a separate
-connection and sends the request { *confine*: "@_NAME_" }. _NAME_ is the name of a lock that a program on this node holds. havend then moves
-the process into the cgroup of that lock. havend kills all processes in that cgroup before the lock can pass to another holder. In a
-*confine* request, a client that runs as root can name a resource group instead of a lock. havend then moves the client's process into the
-cgroup of that resource group. The response to a *confine* request is { ok, confine }, with the additional member *error* if the request
-failed. The commands *haven lock* and *haven run* send a *confine* request if they cannot create a cgroup themselves.
+A process that must not outlive a lock can send { *confine*: "@_NAME_" } on a separate connection. havend moves it into the cgroup of that
+lock, whose processes it kills before the lock passes on. Root can name a group instead. The response is { ok, confine }, with *error* after
+a failure. The commands *haven lock* and *haven run* send a *confine* request if they cannot create a cgroup themselves.
 
 A lock expires unless havend keeps renewing it. The expiry time is published only in shared memory, from which *haven_lock()* of libhaven
 reads it. If havend hangs, a program that uses only the socket might continue after its lock has expired, so it should send *token* with

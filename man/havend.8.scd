@@ -65,8 +65,7 @@ _internals/processes.md_ lists the privileges of each process.
 # OPTIONS
 
 *-c*, *--config* _FILE_
-	The configuration file, which must be the same on every node. havend refuses to start if the file contains an error; *haven check*
-	lists all errors. Default: _/etc/haven/haven.conf_.
+	The configuration file. Default: _/etc/haven/haven.conf_.
 
 *-n*, *--node* _NODE_
 	The name of this machine's node in the configuration. Default: the host name.
@@ -116,19 +115,17 @@ cluster mail { key = /etc/haven/mail.key }
 	same as on the cluster's nodes.
 
 The witness saves each vote before it sends it, in one file per cluster in _/var/lib/haven-witness_. Without that file, the witness does not
-vote until the leader permits it. That requires more than half of the nodes, and takes about a second.
-
-Never restore a state file from a backup; delete it instead. If a node has received a newer vote than the file contains, the witness logs
-that the file is outdated, and discards it.
+vote until the leader permits it. That requires more than half of the nodes, and takes about a second. Never restore such a file from a
+backup; delete it instead.
 
 *haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
 which messages it rejected and why.
 
 # UPGRADING
 
-_upgrading.md_ has the procedure. On *haven restart*, the supervisor tests the installed havend, and replaces itself with it. The new
-haven-core reads the state of the old one from shared memory, and adopts the resources before the lease expires. If the test fails, nothing
-changes. If the new haven-core fails immediately, the supervisor starts the previous version again.
+_upgrading.md_ has the procedure. On *haven restart*, the supervisor tests the installed havend and replaces itself with it, and the new
+haven-core adopts the resources before the lease expires. If the new haven-core fails immediately, the supervisor starts the previous
+version again.
 
 # THE LEASE FILTER
 
@@ -136,16 +133,13 @@ The lease filter blocks the virtual IPs when the lease has expired, even if all 
 these addresses, including ARP and neighbor discovery. It consists of two eBPF programs on every interface, _haven_gate_in_ and
 _haven_gate_out_. Its setting is *gate*, and its line in *haven status* is *VIP filter*.
 
-On Linux 6.6 and later, haven attaches the programs through TCX, which leaves the traffic control settings of the interfaces to other
-software. *bpftool net* (version 7.3 or later) lists the programs. On older kernels, or without CAP_SYS_ADMIN, haven attaches the programs
-to a clsact qdisc. *tc filter show dev* _DEVICE_ *ingress* then lists the program for incoming packets. See *gate-exclude* in
-*haven.conf*(5) if that qdisc conflicts with other software.
+On Linux 6.6 and later, with CAP_SYS_ADMIN, the programs are attached through TCX, and *bpftool net* (7.3 or later) lists them. Otherwise
+they are in a clsact qdisc, and *tc filter show dev* _DEVICE_ *ingress* lists one; see *gate-exclude* in *haven.conf*(5).
 
 The filter has these requirements:
 
 - Linux 5.8 or later with CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS. Debian's kernels have these options.
-- The capabilities CAP_NET_ADMIN, CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN can replace CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN also lets a
-  restarted havend find leftover virtual IPs, which are still on an interface although you have removed them from the configuration file.
+- CAP_NET_ADMIN, and either CAP_BPF with CAP_PERFMON, or CAP_SYS_ADMIN.
 - On kernels before 5.11, 100 kB of locked memory (_LimitMEMLOCK_).
 
 havend.service grants these privileges, but an unprivileged container does not. Without the filter, a hung node can keep answering on its
@@ -153,14 +147,11 @@ virtual IPs for a short time; see *gate* and *ungated-wait* in *haven.conf*(5).
 
 # RUNNING IN A CONTAINER
 
-*havend* can run in a restricted container. havend works with any *RLIMIT_MEMLOCK* limit, with read-only cgroups, with a read-only
-_/proc/sys_, and without the optional capabilities listed below. At startup, havend logs one warning for each protection or feature that is
-unavailable, with the cause and the remedy. *haven status* lists the unavailable features by name in its *privileges* line, and
-*haven status --json* includes the full warnings.
+*havend* can run with any *RLIMIT_MEMLOCK*, with read-only cgroups and _/proc/sys_, and without the optional capabilities below. It logs a
+warning for each protection that is unavailable, and *haven status* lists them in its *privileges* line.
 
 The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep _/var/lib/haven_ on
-a persistent volume. With Docker, add CAP_NET_ADMIN to the default capabilities. With Podman, add both CAP_NET_ADMIN and CAP_NET_RAW. The
-following command also adds the most important optional capabilities:
+a persistent volume. This command includes the most important optional capabilities:
 
 ```
 docker run -d --init --restart unless-stopped --network host \\
@@ -234,9 +225,8 @@ capability fail.
 :  -
 :  A *mirror* is not notified of changes and finds them by scanning.
 
-If the container has no writable cgroup, run *havend* under an init process (*--init*). As process 1, havend cannot tell which orphans
-belong to its resources. If haven-core then hangs until the lease expires, havend can kill only the main process of each *process* resource;
-their children and the processes of *script* resources keep running.
+Without a writable cgroup, run *havend* under an init process (*--init*). As process 1, it cannot tell which orphans belong to its
+resources, and could kill only the main process of each *process* resource when haven-core hangs.
 
 If _/proc/sys_ is read-only, havend cannot set kernel parameters. Set the following parameters yourself, on the host or with the container's
 *--sysctl* option:
@@ -247,20 +237,16 @@ If _/proc/sys_ is read-only, havend cannot set kernel parameters. Set the follow
 
 ## User namespaces
 
-In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to kernel objects that belong to that namespace.
-CAP_IPC_LOCK, CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. havend therefore cannot raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO; set
-these limits from outside the container. File mirroring (a *mirror* resource) does not work in a user namespace. The container needs its own
-network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. havend's helper processes run as the user
-*haven* or *nobody*, so the user namespace must also map the ID of that user.
+In a user namespace (unprivileged LXC, rootless Podman), CAP_IPC_LOCK, CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect, so set
+RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside. A *mirror* does not work. The container needs its own network namespace, and must map the ID
+of the user *haven* or *nobody*.
 
 # SIGNALS
 
 *SIGTERM*
-	Shuts down gracefully. havend hands all groups over to the other nodes, notifies them that it is leaving, and exits. Each resource
-	gets its full *stop-timeout* or *migration-timeout*, and havend extends the stop timeout of its systemd unit accordingly. havend
-	abandons the graceful shutdown if it receives a second SIGTERM, or if 90 seconds pass in which no resource is being stopped or migrated.
-	havend then kills the remaining processes of its groups and exits with status 1. If the machine is shutting down, systemd waits at most
-	30 minutes before it forces the reboot or power-off (_JobTimeoutSec_ of reboot.target and poweroff.target).
+	Hands all groups over to the other nodes, and exits. Each resource gets its full *stop-timeout* or *migration-timeout*, and havend
+	extends the stop timeout of its systemd unit accordingly. After a second SIGTERM, or 90 seconds in which no resource is being stopped or
+	migrated, havend kills the remaining processes and exits with status 1. At a shutdown of the machine, systemd waits at most 30 minutes.
 
 *SIGHUP*
 	Reloads the configuration, as *haven reload* does.
@@ -278,16 +264,11 @@ _/etc/haven/haven.conf_
 _/etc/haven/key_
 	The cluster key. It must be readable only by root.
 
-_/run/haven/haven.sock_
-	The control socket. Root, members of root's group, and the users in the *operators* setting of *haven.conf*(5) are allowed to send
-	commands. Each request and each response is one line that contains a JSON object.
-
-_/run/haven/view.sock_, _/run/haven/locks.sock_
-	Programs use _view.sock_ to query the state of the cluster, and _locks.sock_ to acquire cluster-wide locks. See *haven-socket*(7).
+_/run/haven/haven.sock_, _/run/haven/view.sock_, _/run/haven/locks.sock_
+	The sockets for commands, queries and locks; see *haven-socket*(7).
 
 _/run/haven/running.conf_
-	A copy of the configuration that is in effect. When haven-core starts, it normally reads the configuration file. In the following
-	cases, haven-core reads _running.conf_ instead and logs an event:
+	A copy of the configuration that is in effect. haven-core starts with this file instead, and logs an event, in these cases:
 
 	- haven-core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
 	- You have removed a group with *exclusive = data*, or changed one of its resources other than a virtual IP, and the group might be
@@ -317,8 +298,7 @@ _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
 	reset itself.
 
 _/var/lib/haven/detached_, _/run/haven/detached_
-	These files exist after *haven detach* has stopped havend and left the resources running. When havend starts again, it uses the files to
-	find those resources.
+	They tell the next havend about the resources that *haven detach* has left running.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
 	The number of starts of havend, the node's votes, and its copy of the cluster state.
@@ -328,32 +308,6 @@ _/var/lib/haven/watch_
 
 _/var/lib/haven/events.log_
 	The event log, with one JSON object per line. _events.log.old_ holds older events. Use *haven events* to read them.
-
-# EXAMPLES
-
-Start havend for the first time on a node of a new cluster, after installing the configuration and the key:
-
-```
-haven init && systemctl enable --now havend
-```
-
-Run havend in the foreground as the node web1:
-
-```
-havend -f -n web1
-```
-
-Run a witness in the foreground:
-
-```
-havend --witness -f -c /etc/haven/witness.conf
-```
-
-Switch to a newly installed release without moving any group, and verify the running version:
-
-```
-haven restart && haven version
-```
 
 # SEE ALSO
 
