@@ -189,6 +189,13 @@ shows it on every node. If the resource is a systemd unit that someone starts on
 A health check might test the stopped resource. Therefore the failed checks of the group are only reported meanwhile, unless that resource
 also has *optional = yes*. The same resources accept both settings, and a failed stop is handled in the same way.
 
+# MISSING INTERFACES
+
+A group prefers a node that has an interface with a carrier for each of its addresses, and moves to such a node regardless of *failback*. If
+there is none, the node that lacks the fewest addresses runs the group, provided that it can serve one address of the group or of a group
+that *with* links to it. The other addresses are added when their interface returns. Until then, the problem *interface-down* or
+*interface-missing* names them. While any node runs a release before 0.4.0, the group starts only on a node with all interfaces.
+
 # CAPACITY AND PLACEMENT
 
 The *load* of the groups on a node never exceeds its *capacity*. haven places the groups in one pass: by *priority*, then those that are

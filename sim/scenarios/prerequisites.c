@@ -195,6 +195,84 @@ static void test_target_has_mirror_backlog(struct scenario_context *s)
         scenario_expect_holder(s, 0, target);
 }
 
+/* --- Nodes that lack only some of a group's interfaces (rule V4) --- */
+
+/* Expects that the group settles on the node, which is NODE_NONE if it must run nowhere. */
+static void expect_served_by(struct scenario_context *s, uint8_t node)
+{
+        scenario_run_for(s, span_s(3));
+        world_reset_stats(s->w);
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, world_group_holder(s->w, 0) == node && world_start_count(s->w, 0) == 0,
+                        "group0 is on node %u instead of %u, after %u more starts",
+                        world_group_holder(s->w, 0), node, world_start_count(s->w, 0));
+        scenario_expect(s, node == NODE_NONE || world_time_without_service(s->w, 0).us == 0,
+                        "group0 is not served");
+}
+
+static void lose_last_complete_node(struct scenario_context *s)
+{
+        world_set_addresses_missing(s->w, 1, 0, 2, false);
+        world_set_addresses_missing(s->w, 2, 0, 1, false);
+        expect_served_by(s, 0);
+        world_power_off(s->w, 0);
+}
+
+static void test_best_partial_node_serves(struct scenario_context *s)
+{
+        lose_last_complete_node(s);
+        expect_served_by(s, 2);
+        world_set_addresses_missing(s->w, 1, 0, 1, false);
+        expect_served_by(s, 2);
+        world_set_prerequisite_missing(s->w, 2, 0, true);
+        expect_served_by(s, 1);
+        world_set_addresses_missing(s->w, 2, 0, 0, false);
+        expect_served_by(s, 2);
+        expect_no_failure(s, 3);
+}
+
+static void test_partial_replica_is_promoted(struct scenario_context *s)
+{
+        lose_last_complete_node(s);
+        expect_served_by(s, 2);
+        world_power_on(s->w, 0);
+        scenario_run_for(s, span_s(10));
+        expect_served_by(s, 0);
+}
+
+static void test_partial_node_waits_beside_old_release(struct scenario_context *s)
+{
+        lose_last_complete_node(s);
+        expect_served_by(s, NODE_NONE);
+}
+
+static void test_returning_switch_moves_nothing(struct scenario_context *s)
+{
+        uint8_t first = (uint8_t)(s->seed % 3);
+
+        for (uint8_t i = 3; i-- > 0;) {
+                world_set_addresses_missing(s->w, i, 0, 1, false);
+                scenario_run_for(s, span_ms(100));
+        }
+        world_reset_stats(s->w);
+        scenario_run_for(s, span_s(3));
+        for (uint8_t i = 0; i < 3; i++) {
+                world_set_addresses_missing(s->w, (first + i) % 3, 0, 0, false);
+                scenario_run_for(s, span_ms(100));
+        }
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "group0 was moved or restarted");
+}
+
+static void test_cut_off_partial_node_waits(struct scenario_context *s)
+{
+        world_set_addresses_missing(s->w, 1, 0, 1, true);
+        world_power_off(s->w, 0);
+        expect_served_by(s, NODE_NONE);
+        world_set_addresses_missing(s->w, 1, 0, 1, false);
+        expect_served_by(s, 1);
+}
+
 const struct scenario scenarios_prerequisites[] = {
         {"carrier-comes-after-two-servers",
          "groups wait without failing when two nodes boot before the network switch",
@@ -232,5 +310,25 @@ const struct scenario scenarios_prerequisites[] = {
          "the owner keeps a group until the switchover target has received all mirrored files",
          {.nodes = 2},
          test_target_has_mirror_backlog},
+        {"partial-best-node",
+         "if no node has all interfaces, the one that lacks the fewest serves the group",
+         {.nodes = 3},
+         test_best_partial_node_serves},
+        {"partial-database",
+         "a replica that lacks an interface is promoted, until a complete node returns",
+         {.nodes = 3, .replicated = 1},
+         test_partial_replica_is_promoted},
+        {"partial-old-release",
+         "beside an earlier release, a node that lacks an interface starts nothing",
+         {.nodes = 3, .old_release = 1U << 0},
+         test_partial_node_waits_beside_old_release},
+        {"partial-shared-switch",
+         "a group stays on its node when one network returns on all nodes",
+         {.nodes = 3},
+         test_returning_switch_moves_nothing},
+        {"partial-cut-off",
+         "with a weak arbiter, a node without heartbeat links does not serve a part of a group",
+         {.nodes = 2},
+         test_cut_off_partial_node_waits},
         {0},
 };

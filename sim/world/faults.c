@@ -213,6 +213,16 @@ void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group
 {
         world_update_time_stats(w, w->now);
         w->machine[node].not_ready[group] = unable;
+        w->machine[node].partial[group] = 0;
+        machine_report_eligibility(w, &w->machine[node], group);
+}
+
+void world_set_addresses_missing(struct world *w, uint8_t node, uint8_t group, uint8_t count, bool links_down)
+{
+        world_update_time_stats(w, w->now);
+        w->machine[node].not_ready[group] = count > 0;
+        w->machine[node].partial[group] = count;
+        w->machine[node].links_down = links_down;
         machine_report_eligibility(w, &w->machine[node], group);
 }
 

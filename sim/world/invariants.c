@@ -107,7 +107,7 @@ bool world_node_serves_group(const struct world *w, uint8_t node, uint8_t g)
         const struct machine *m = &w->machine[node];
 
         return holds_group(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
-               !m->not_ready[g] && !m->hidden;
+               (!m->not_ready[g] || m->partial[g]) && !m->hidden;
 }
 
 static bool is_group_serving_clients(const struct world *w, uint8_t g)

@@ -307,6 +307,12 @@ static bool is_held_by_other_node(const struct world *w, const struct machine *m
         return false;
 }
 
+static bool start_waits_for_network(const struct world *w, const struct machine *m, uint8_t g)
+{
+        return m->not_ready[g] &&
+               !cluster_may_run_group_partially(m->cluster, (uint8_t)machine_group_index(w, m, g));
+}
+
 void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
 {
         struct sim_group_state *h = &m->held[g];
@@ -314,7 +320,7 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
 
         if (index < 0 || m->paused)
                 return;
-        if (h->waiting && !m->not_ready[g]) {
+        if (h->waiting && (!m->not_ready[g] || (m->partial[g] && !m->links_down && !w->config.old_release))) {
                 h->waiting = false;
                 if (!sim_db_is_replicated(w, g))
                         schedule_group_result(
@@ -329,6 +335,8 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
                                                       .group = (uint8_t)index,
                                                       .yes = !m->degraded[g] && !m->not_ready[g],
                                                       .not_ready = m->not_ready[g],
+                                                      .partial = m->partial[g],
+                                                      .links_down = m->links_down,
                                                       .files_missing = m->backlog[g],
                                                       .text = m->not_ready[g]  ? "no carrier"
                                                               : m->degraded[g] ? "a check is down"
@@ -393,7 +401,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_group_held(w, m, a->group, true);
-        h->waiting = m->not_ready[a->group];
+        h->waiting = start_waits_for_network(w, m, a->group);
         /* The simulated database reports the result of the start after its promotion. */
         if (sim_db_is_replicated(w, a->group) && (h->waiting || !fails))
                 sim_db_request_promotion(w, m, a->group, a->epoch);

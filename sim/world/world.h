@@ -218,6 +218,10 @@ void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A
  * start on the node waits for the prerequisite. */
 void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable);
+/* Sets for how many of the group's addresses the node lacks an interface, while it can serve others. With
+ * `links_down`, the node's heartbeat links lack their carrier too. */
+void world_set_addresses_missing(struct world *w, uint8_t node, uint8_t group, uint8_t count,
+                                 bool links_down);
 /* Sets whether the node has a backlog of mirrored files that it has yet to receive. With a backlog, the node
  * does not become ready for a switchover. If world_set_prerequisite_missing() is also in effect, the backlog
  * is reported as the reason. */

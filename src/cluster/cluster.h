@@ -221,6 +221,8 @@ struct cluster_event {
         /* For CLUSTER_EV_ELIGIBILITY with `yes` false: the node lacks files that it needs before it can run
          * the group. */
         bool files_missing;
+        uint8_t partial; /* With `not_ready`: as in struct group_report. */
+        bool links_down; /* With `partial`: no heartbeat link is known to have a carrier. */
         /* For CLUSTER_EV_ARBITER: the time of the request, read from the clock before any part of the request
          * was sent (rules 21 and 24). */
         instant requested_at;
@@ -456,6 +458,8 @@ bool cluster_is_retrying_group(const struct cluster *c, uint8_t group);
  * is left, because moving the group cannot help. `has_passed`: the check has passed since this node took the
  * group over, so earlier failures on other nodes had another cause. */
 bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t group, bool has_passed);
+/* Returns whether a start of the group on this node must pass over the addresses that lack their interface. */
+bool cluster_may_run_group_partially(const struct cluster *c, uint8_t group);
 /* The instructions for the database (the engine) of one group on this node, which may be the primary or a
  * replica. The caller reads them after each step, and passes the whole structure to the engine if it has
  * changed. */

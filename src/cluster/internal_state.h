@@ -99,6 +99,8 @@ struct group_ownership {
         char degraded_reason[160]; /* with `degraded`: why this node is degraded or cannot run the group */
         /* If `degraded` is set: the cause is that files of the group are missing on this node. */
         bool files_missing;
+        uint8_t partial; /* this and `links_down` are from the last CLUSTER_EV_ELIGIBILITY */
+        bool links_down;
         /* Resources of the group are being restarted on this node (CLUSTER_EV_RESTARTING). */
         bool restarting;
         bool announces_restart; /* a local restart of the group is being reported to the other nodes */

@@ -144,6 +144,9 @@ enum freeze_phase {
 };
 
 /* A node's report on one group. */
+/* In group_report.partial: the node would be degraded even with all interfaces. */
+#define PARTIAL_DEGRADED 0x80
+
 struct group_report {
         uint32_t group; /* text_hash() of the group's name */
         enum ownership_state state;
@@ -152,6 +155,9 @@ struct group_report {
         /* The highest epoch that has ended on the node. The node never starts the group under it again. */
         struct epoch sealed;
         bool degraded; /* other nodes are preferred for the group; for a lock: no program there requests it */
+        /* Nonzero if the node is not ready only because it lacks some interfaces, and can serve the other
+         * addresses: the number of addresses that it cannot serve, and PARTIAL_DEGRADED. Lower is better. */
+        uint8_t partial;
         /* The group did not start under the last ended epoch (`sealed`), because another host uses its
          * address. */
         bool refused;

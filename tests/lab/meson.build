@@ -58,7 +58,7 @@ lab_files = [
   'tools/web_operations', 'net/ready_links', 'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout',
   'resource/database/postgresql_slots', 'cluster/recovery',
   'resource/independent', 'resource/mirror/mirror_quarantine',
-  'cluster/slow_disks', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_outages', 'net/cloud_storm']
+  'cluster/slow_disks', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_outages', 'net/cloud_storm', 'net/partial_network']
 lab_first = 100
 foreach file : lab_files
   name = fs.name(file)

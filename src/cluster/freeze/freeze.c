@@ -311,9 +311,10 @@ static bool is_ready_to_resume(const struct cluster *c, uint8_t g, const struct 
         /* Require a lease that will still be valid when the group has resumed. A group cannot be frozen while
          * it is resuming, so it would have to be stopped if the lease ended in that time. */
         instant resumed = instant_add(c->now, span_us(c->timing.lease.us / 8));
+        bool partially = a && is_self(c, a->owner) && cluster_may_run_group_partially(c, g);
 
-        return cluster_has_lease(c, resumed) && !c->ownership[g].not_ready && !successor_stops &&
-               !start_order_pending_dependency(c, g);
+        return cluster_has_lease(c, resumed) && (!c->ownership[g].not_ready || partially) &&
+               !successor_stops && !start_order_pending_dependency(c, g);
 }
 
 /* Returns whether all other voters have saved this leader's newest replicated state, which proves that none

@@ -151,8 +151,11 @@ static bool group_may_stay_on_node(const struct cluster *c, uint8_t g, const str
         placement_build_query(c, &q);
         enum eligibility place = placement_eligibility_for_groups(&q, unit, node);
         /* If the successor has lost its network too, a shared switch has probably failed. */
-        bool both_wait = place == ELIGIBILITY_NOT_READY && a->owner != NODE_NONE &&
-                         placement_eligibility_for_groups(&q, unit, a->owner) == ELIGIBILITY_NOT_READY;
+        enum eligibility successor = a->owner == NODE_NONE
+                                             ? ELIGIBILITY_OFFLINE
+                                             : placement_eligibility_for_groups(&q, unit, a->owner);
+        bool both_wait = eligibility_lacks_prerequisite(place) &&
+                         (successor == ELIGIBILITY_NOT_READY || successor == place);
 
         if ((place != ELIGIBILITY_OK && !both_wait) ||
             (a->move_target != NODE_NONE && a->move_target != node) ||

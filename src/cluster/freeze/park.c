@@ -29,7 +29,7 @@ static struct placement predict_placement_after_recovery(const struct cluster *c
         q.penalty[self] = 0;
         for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
                 int member = __builtin_ctzll(unit);
-                if (q.eligibility[member][self] == ELIGIBILITY_NOT_READY ||
+                if (eligibility_lacks_prerequisite(q.eligibility[member][self]) ||
                     q.eligibility[member][self] == ELIGIBILITY_DEGRADED)
                         q.eligibility[member][self] = ELIGIBILITY_OK;
                 q.stable[member] |= 1ULL << self;

@@ -110,6 +110,8 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .epoch = t->epoch,
                 .sealed = t->sealed,
                 .degraded = t->degraded,
+                /* A node that is cut off from the others must not take their silence for a failure. */
+                .partial = t->links_down && arbiter_is_split_brain_possible(c) ? 0 : t->partial,
                 .start_failed = t->state == OWNERSHIP_STARTED ? t->announces_restart : t->start_failed,
                 .refused = t->refused,
                 .freeze = freeze_reported_phase(c, g),

@@ -58,20 +58,28 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
 
         text_copy(t->degraded_reason, sizeof(t->degraded_reason), degraded ? text : "");
         t->files_missing = degraded && event->files_missing;
-        if (t->degraded == degraded && t->not_ready == unable)
-                return;
-        if (t->not_ready && !unable && t->freezing.phase != FREEZE_NONE)
+        uint8_t partial = unable && !t->files_missing ? event->partial : 0;
+        bool regained = t->not_ready &&
+                        (!unable || (partial && (!t->partial || t->links_down) && !event->links_down));
+        bool same = t->degraded == degraded && t->not_ready == unable && !t->partial == !partial;
+        c->changed |= t->partial != partial;
+        t->partial = partial;
+        t->links_down = event->links_down;
+        if (regained && t->freezing.phase != FREEZE_NONE)
                 arbiter_wait_for_peer_heartbeats(c);
+        if (same)
+                return;
+        bool blocked = unable && !cluster_may_run_group_partially(c, g);
         t->degraded = degraded;
         t->not_ready = unable;
         c->changed = true;
         cluster_log(c, EVENT_LINK, degraded ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE,
                     group_name_at(c, g), "%s; this node %s the group %s%s", text,
-                    unable     ? "cannot run"
+                    blocked    ? "cannot run"
                     : degraded ? "runs"
                                : "can run",
                     group_name_at(c, g),
-                    unable     ? " until this changes"
+                    blocked    ? " until this changes"
                     : degraded ? " only if no other node can"
                                : " now");
 }

@@ -73,7 +73,7 @@ static bool is_provider_disconnected(const struct cluster *c, uint8_t provider)
         const struct assignment *a = group_assignment(c, provider);
 
         return a && a->from != NODE_NONE && peer_holds_epoch(c, a->from, provider, a->from_epoch) &&
-               eligibility_of_node(c, provider, a->from) == ELIGIBILITY_NOT_READY &&
+               eligibility_lacks_prerequisite(eligibility_of_node(c, provider, a->from)) &&
                freeze_allows_handback(c, provider) && freeze_is_supported(c);
 }
 

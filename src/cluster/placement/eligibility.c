@@ -46,6 +46,16 @@ bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, u
         return false;
 }
 
+static bool may_run_partially(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        return cluster_group_report(c, node, g).partial && recovery_is_supported(c);
+}
+
+bool cluster_may_run_group_partially(const struct cluster *c, uint8_t g)
+{
+        return c->ownership[g].partial && may_run_partially(c, g, c->settings->self);
+}
+
 /* Returns the eligibility of one of the group's nodes, apart from the node's own failure record. */
 static enum eligibility present_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
                                             uint8_t node)
@@ -61,9 +71,12 @@ static enum eligibility present_eligibility(const struct cluster *c, uint8_t g, 
                 return ELIGIBILITY_COMPANION_FAILED;
         if (c->tracking[g].refused_node == node && instant_before(c->now, c->tracking[g].refused_until))
                 return ELIGIBILITY_ADDRESS_CONFLICT;
-        if (self ? c->ownership[g].not_ready : is->not_ready)
+        bool not_ready = self ? c->ownership[g].not_ready : is->not_ready;
+        if (not_ready && !may_run_partially(c, g, node))
                 return ELIGIBILITY_NOT_READY;
         enum eligibility copy = group->replicated ? replication_eligibility(c, g, a, node) : ELIGIBILITY_OK;
+        if (not_ready)
+                return eligibility_is_usable(copy) ? ELIGIBILITY_PARTIAL : ELIGIBILITY_NOT_READY;
         if (copy != ELIGIBILITY_OK)
                 return copy;
         return (self ? c->ownership[g].degraded : is->report.degraded) ? ELIGIBILITY_DEGRADED
@@ -174,6 +187,9 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                         q->eligibility[g][i] =
                                 (uint8_t)(node[i] == ELIGIBILITY_OK ? eligibility_for_group(c, g, a, i)
                                                                     : node[i]);
+                        q->partial[g][i] = q->eligibility[g][i] == ELIGIBILITY_PARTIAL
+                                                   ? cluster_group_report(c, i, g).partial
+                                                   : 0;
                         q->stable[g] |=
                                 (uint64_t)(is_stable_for_failback(c, group, i) && !is_flapping(c, g, i)) << i;
                 }

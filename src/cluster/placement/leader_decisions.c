@@ -103,7 +103,7 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
         instant *since = &c->tracking[p->main_group].ready_since;
         uint8_t main_owner = group_assignment(c, p->main_group)->owner;
 
-        if (p->reason == PLACEMENT_NO_NODE_READY)
+        if (p->reason == PLACEMENT_NO_NODE_READY || (p->reason == PLACEMENT_PARTIAL && p->to == main_owner))
                 *since = INSTANT_NEVER;
         else if (p->to == main_owner)
                 *since = INSTANT_LONG_AGO;

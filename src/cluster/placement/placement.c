@@ -26,6 +26,8 @@ static const char *const eligibility_texts[] = {
                 "less suitable than the other nodes (for example, a check is failing or the database disk is full); run 'haven explain' on that node for the reason",
         [ELIGIBILITY_NOT_READY] =
                 "not ready; its network (carrier, interface or own IP address) is missing, or its data is not up to date",
+        [ELIGIBILITY_PARTIAL] =
+                "not ready for some of the group's addresses, whose interface or carrier is missing",
         [ELIGIBILITY_OUT_OF_SYNC] = "its copy of the data is not in sync",
         [ELIGIBILITY_PROBING_DATA] = "has not reported the state of its data yet",
         [ELIGIBILITY_PRIMARY_EXITED] = "the database server has just exited on that node",
@@ -46,6 +48,8 @@ static const char *const reason_texts[] = {
                 "the first eligible node; groups of lower priority are moved off that node to make room",
         [PLACEMENT_DEGRADED_NODE] =
                 "no healthy node can run the group, so a node with a known problem was chosen",
+        [PLACEMENT_PARTIAL] =
+                "no node has the interfaces of all addresses, so the best node serves those that it can",
         [PLACEMENT_RETRY] = "the group has failed there before, but no better node can run it",
         [PLACEMENT_NO_NODE_READY] =
                 "no node is ready yet; the group starts on the first node that becomes ready",
@@ -78,6 +82,7 @@ enum reason_code eligibility_code(enum eligibility p)
                 [ELIGIBILITY_ADDRESS_CONFLICT] = CODE_ADDRESS_CONFLICT,
                 [ELIGIBILITY_DEGRADED] = CODE_NODE_DEGRADED,
                 [ELIGIBILITY_NOT_READY] = CODE_NODE_NOT_READY,
+                [ELIGIBILITY_PARTIAL] = CODE_NODE_NOT_READY,
                 [ELIGIBILITY_OUT_OF_SYNC] = CODE_REPLICA_OUT_OF_SYNC,
                 [ELIGIBILITY_PROBING_DATA] = CODE_WAITING_FOR_DATA_REPORT,
                 [ELIGIBILITY_PRIMARY_EXITED] = CODE_PRIMARY_EXITED,
@@ -104,7 +109,7 @@ struct colocation_unit {
         uint8_t move_target; /* the target of `haven move`, or NODE_NONE */
         int16_t priority;
         bool in_maintenance; /* a resource of one of the groups is in maintenance */
-        enum { RANK_ELIGIBLE, RANK_DEGRADED, RANK_RETRY, RANK_NOT_READY, RANK_INELIGIBLE } rank;
+        enum { RANK_ELIGIBLE, RANK_DEGRADED, RANK_PARTIAL, RANK_RETRY, RANK_NOT_READY, RANK_INELIGIBLE } rank;
 };
 
 /* The working state of placement_compute(), which places one set of colocated groups after another. */
@@ -197,6 +202,7 @@ static int eligibility_rank(enum eligibility p)
         case ELIGIBILITY_OK: return RANK_ELIGIBLE;
         case ELIGIBILITY_DEGRADED:
         case ELIGIBILITY_PRIMARY_EXITED: return RANK_DEGRADED;
+        case ELIGIBILITY_PARTIAL: return RANK_PARTIAL;
         case ELIGIBILITY_RETRY: return RANK_RETRY;
         case ELIGIBILITY_NOT_READY:
         case ELIGIBILITY_PROBING_DATA: return RANK_NOT_READY;
@@ -426,6 +432,40 @@ static uint8_t find_node_to_retry(const struct placement_context *s, const struc
         return NODE_NONE;
 }
 
+/* Returns how badly the node serves the colocated groups `u`: a degraded node is worse than any number of
+ * missing addresses. */
+static unsigned partial_service_cost(const struct placement_context *s, const struct colocation_unit *u,
+                                     uint8_t node)
+{
+        unsigned missing = 0;
+        bool degraded = false;
+
+        for (uint64_t left = u->groups; left; left &= left - 1) {
+                int g = __builtin_ctzll(left);
+                missing += s->q->partial[g][node] & ~PARTIAL_DEGRADED;
+                degraded |= s->q->partial[g][node] & PARTIAL_DEGRADED ||
+                            eligibility_rank(s->q->eligibility[g][node]) == RANK_DEGRADED;
+        }
+        return missing + (degraded ? CLUSTER_GROUPS_MAX * PARTIAL_DEGRADED : 0);
+}
+
+/* Returns the best of the nodes that lack some interfaces, or NODE_NONE. The owner wins a tie. */
+static uint8_t find_best_partial_node(const struct placement_context *s, const struct colocation_unit *u)
+{
+        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        uint8_t best = NODE_NONE;
+
+        for (uint8_t i = 0; i < lead->node_count; i++) {
+                uint8_t node = lead->node[i];
+                if (placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_PARTIAL &&
+                    fits_without_displacing(s, u, node) &&
+                    (best == NODE_NONE || partial_service_cost(s, u, node) <
+                                                  partial_service_cost(s, u, best) + (node == u->owner)))
+                        best = node;
+        }
+        return best;
+}
+
 static struct placement make_placement(uint8_t node, enum placement_reason why)
 {
         return (struct placement){.to = node, .reason = why};
@@ -467,6 +507,9 @@ static struct placement choose_node(const struct placement_context *s, const str
         node = find_best_node(s, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DEGRADED_NODE);
+        node = find_best_partial_node(s, u);
+        if (node != NODE_NONE)
+                return make_placement(node, PLACEMENT_PARTIAL);
         node = u->groups & s->q->retried ? find_node_to_retry(s, u) : NODE_NONE;
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_RETRY);

@@ -13,7 +13,7 @@
 #include <string.h>
 
 /* A node's eligibility for a group. Placement chooses a ELIGIBILITY_OK node, or a ELIGIBILITY_DEGRADED node
- * if there is no better one, and an ELIGIBILITY_RETRY node last. If all nodes that could run the group are
+ * if there is no better one, then an ELIGIBILITY_PARTIAL node, and an ELIGIBILITY_RETRY node last. If all nodes that could run the group are
  * ELIGIBILITY_NOT_READY, the group waits until one of them is ready. */
 enum eligibility {
         ELIGIBILITY_OK,
@@ -33,6 +33,7 @@ enum eligibility {
         ELIGIBILITY_ADDRESS_CONFLICT, /* another host uses the group's address; the start is retried soon */
         ELIGIBILITY_DEGRADED,  /* degraded but usable: a node health check is failing, or a disk is full */
         ELIGIBILITY_NOT_READY, /* not ready yet: it lacks a carrier, an interface or its own address */
+        ELIGIBILITY_PARTIAL,   /* usable, but it lacks the interfaces of some of the group's addresses */
         /* The remaining values are for groups with replicated data. */
         ELIGIBILITY_OUT_OF_SYNC, /* the node's copy is not up to date */
         /* the node has not examined its copy of the data yet; treated as ELIGIBILITY_NOT_READY */
@@ -45,10 +46,16 @@ const char *eligibility_text(enum eligibility p);
 enum reason_code eligibility_code(enum eligibility p);
 /* Returns whether placement may assign the group to the node now. */
 bool eligibility_is_usable(enum eligibility p);
-/* Returns whether the node is not ready yet, so that the group can only wait for it. */
+/* Returns whether the node is not ready, or ready for only a part of the group's addresses. */
+static inline bool eligibility_lacks_prerequisite(enum eligibility p)
+{
+        return p == ELIGIBILITY_NOT_READY || p == ELIGIBILITY_PARTIAL;
+}
+
+/* Returns whether the node lacks something that it is expected to get by itself. */
 static inline bool eligibility_is_not_ready(enum eligibility p)
 {
-        return p == ELIGIBILITY_NOT_READY || p == ELIGIBILITY_PROBING_DATA;
+        return eligibility_lacks_prerequisite(p) || p == ELIGIBILITY_PROBING_DATA;
 }
 
 /* Returns whether the node is in the group's list. */
@@ -62,6 +69,8 @@ struct placement_query {
         const struct cluster_settings *settings;
         const struct document *document;
         uint8_t eligibility[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* enum eligibility */
+        uint8_t partial[CLUSTER_GROUPS_MAX]
+                       [CLUSTER_NODES_MAX];  /* with ELIGIBILITY_PARTIAL: group_report.partial */
         uint16_t penalty[CLUSTER_NODES_MAX]; /* how much each node's preference score is lowered */
         /* per group; bit i: node i has been stable long enough for failback */
         uint64_t stable[CLUSTER_GROUPS_MAX];
@@ -82,6 +91,7 @@ enum placement_reason {
         PLACEMENT_PREFERRED,   /* the first eligible node in order of preference */
         PLACEMENT_DISPLACES_OTHERS, /* as PLACEMENT_PREFERRED, but groups of lower priority must leave */
         PLACEMENT_DEGRADED_NODE,    /* no node is healthy, and a degraded node is better than none */
+        PLACEMENT_PARTIAL,          /* no node has all interfaces */
         PLACEMENT_RETRY,            /* the group has failed on every node that could run it */
         PLACEMENT_NO_NODE_READY,    /* no node is ready yet; the group stays where it is, or has no owner */
         PLACEMENT_NO_CAPACITY,      /* every eligible node is full, or runs a group that must be kept apart */

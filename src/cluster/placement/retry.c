@@ -11,12 +11,9 @@
  * one series of retries, with one alert. */
 #define RECOVERED_AFTER span_s(60)
 
-bool retry_is_enabled(const struct cluster *c, uint8_t g)
+bool recovery_is_supported(const struct cluster *c)
 {
-        const struct cluster_group *group = &c->settings->group[g];
-
-        if (group->gives_up || group->on_failure == CLUSTER_ON_FAILURE_STOP ||
-            cluster_supported_feature_level(c) < FEATURE_RECOVERY)
+        if (cluster_supported_feature_level(c) < FEATURE_RECOVERY)
                 return false;
         /* A node that has never been heard does not count, or a node that boots alone could not retry. */
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -24,6 +21,13 @@ bool retry_is_enabled(const struct cluster *c, uint8_t g)
                     c->peer[i].status.feature_level < FEATURE_RECOVERY)
                         return false;
         return true;
+}
+
+bool retry_is_enabled(const struct cluster *c, uint8_t g)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+
+        return !group->gives_up && group->on_failure != CLUSTER_ON_FAILURE_STOP && recovery_is_supported(c);
 }
 
 static bool has_record(const struct assignment *a, uint8_t node)

@@ -21,7 +21,7 @@ static void append_eligibility(const struct cluster *c, uint8_t g, uint8_t node,
 {
         const char *cause = is_self(c, node) ? c->ownership[g].degraded_reason : "";
 
-        if (cause[0] && (p == ELIGIBILITY_DEGRADED || p == ELIGIBILITY_NOT_READY))
+        if (cause[0] && (p == ELIGIBILITY_DEGRADED || eligibility_lacks_prerequisite(p)))
                 append_formatted(text, size, "%s: %s", p == ELIGIBILITY_DEGRADED ? "degraded" : "not ready",
                                  cause);
         else if (cause[0] && (p == ELIGIBILITY_OUT_OF_SYNC || p == ELIGIBILITY_PRIMARY_EXITED))

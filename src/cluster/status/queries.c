@@ -252,7 +252,7 @@ static bool explain_not_ready(const struct cluster *c, uint8_t g, struct state_r
         uint64_t unable = 0;
 
         for (uint8_t i = 0; i < group->node_count; i++)
-                if (eligibility_of_node(c, g, group->node[i]) == ELIGIBILITY_NOT_READY)
+                if (eligibility_lacks_prerequisite(eligibility_of_node(c, g, group->node[i])))
                         unable |= 1ULL << group->node[i];
         if (!unable)
                 return false;
@@ -492,7 +492,7 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
                            c->settings->group[g].name);
                 return GROUP_BLOCKED;
         }
-        if (eligibility_of_node(c, g, a->owner) == ELIGIBILITY_NOT_READY)
+        if (eligibility_lacks_prerequisite(eligibility_of_node(c, g, a->owner)))
                 explain_not_ready(c, g, r);
         bool current = epoch_equal(h.epoch, a->epoch);
         if (current && freeze_is_reported(&h) && !r->text[0])

@@ -127,6 +127,8 @@ struct core {
                 bool failed_in_start;   /* a resource has failed since the latest start or resumption began */
                 /* bit i: the group keeps running although check i is down, because moving it cannot help */
                 uint8_t tolerated_checks;
+                uint8_t partial; /* this and `links_down` are from the last CLUSTER_EV_ELIGIBILITY */
+                bool links_down;
                 bool retry_alerted; /* an alert has reported a failure in the present series of retries */
                 /* an alert has reported the group as down, and none has reported its recovery yet */
                 bool down_alerted;

@@ -208,8 +208,11 @@ static void apply_cluster_output(struct core *core)
         core_status_file_write(core);
         for (uint8_t i = 0; i < output->log_count; i++)
                 core_log_cluster_event(core, &output->log[i]);
-        for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++)
+        for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++) {
                 engine_forbid_start(core->engine, g, cluster_may_have_migrated_away(core->cluster, g));
+                engine_allow_partial_start(core->engine, g,
+                                           cluster_may_run_group_partially(core->cluster, g));
+        }
         core_maintenance_update(core);
         core_replication_update(core);
         core_mirrors_update(core);

@@ -126,3 +126,30 @@ void packet_decode_frozen_groups(struct reader *r, struct message *m, bool *good
                         h->freeze = phase;
         }
 }
+
+void packet_encode_partial_groups(struct writer *w, const struct message *m)
+{
+        uint8_t *content = NULL;
+
+        for (const struct group_report *h = m->group; h < m->group + m->group_count; h++) {
+                if (h->partial == 0)
+                        continue;
+                if (content == NULL)
+                        content = writer_begin_field(w, SECTION_PARTIAL);
+                writer_put_u32(w, h->group);
+                writer_put_u8(w, h->partial);
+        }
+        if (content != NULL)
+                writer_end_part(w, content);
+}
+
+void packet_decode_partial_groups(struct reader *r, struct message *m, bool *good)
+{
+        while (*good && !r->failed && reader_remaining(r) > 0) {
+                struct group_report *h = find_group_report(m, reader_get_u32(r));
+                uint8_t partial = reader_get_u8(r);
+                *good = h && !h->partial && partial != 0;
+                if (*good)
+                        h->partial = partial;
+        }
+}

@@ -63,6 +63,9 @@ enum packet_section_tag {
         /* For each group with replica_report.candidates: group u32, node set u64. Must come after
          * SECTION_REPLICA_REPORTS. */
         SECTION_SYNC_CANDIDATES,
+        /* For each group with group_report.partial: group u32, partial u8. Must come after
+         * SECTION_GROUP_REPORTS. */
+        SECTION_PARTIAL,
         SECTION_TAG_COUNT,
 };
 

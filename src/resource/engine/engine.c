@@ -524,6 +524,32 @@ bool engine_lacks_usable_data(const struct engine *e, int group)
         return false;
 }
 
+struct engine_interfaces engine_get_interfaces(const struct engine *e, int group)
+{
+        const struct resource_group *g = group_at(e, group);
+        struct engine_interfaces found = {0};
+
+        for (size_t i = 0; i < resource_group_size(g); i++) {
+                const struct resource *r = resource_group_get_resource(g, i);
+                if (config_resource_is_independent(&r->config))
+                        continue;
+                if (resource_lacks_interface(r)) {
+                        found.missing++;
+                        found.text = found.text ? found.text : address_status_text(resource_get_address(r));
+                } else if (r->ineligible) {
+                        found.has_other_obstacle = true;
+                } else if (resource_get_address(r)) {
+                        found.served++;
+                }
+        }
+        return found;
+}
+
+void engine_allow_partial_start(struct engine *e, int group, bool allowed)
+{
+        resource_group_allow_partial_start(group_at(e, group), allowed);
+}
+
 void engine_report_problems(struct engine *e, const struct problem_sink *to)
 {
         prerequisites_check_users(&e->check_users, &e->context, to);

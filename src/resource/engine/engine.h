@@ -249,6 +249,17 @@ void engine_announce_addresses(struct engine *e, int group);
 /* Returns true if this node is ineligible for the group because its local data is not usable. That data can
  * be a mirrored directory, a director's ldirectord file, or a database replica. */
 bool engine_lacks_usable_data(const struct engine *e, int group);
+/* The required virtual IPs of a group on this node. */
+struct engine_interfaces {
+        unsigned served;         /* The number of addresses whose interface has a carrier. */
+        unsigned missing;        /* The number of the other addresses. */
+        const char *text;        /* What the first of those lacks, or NULL. */
+        bool has_other_obstacle; /* The node is ineligible for another reason too. */
+};
+struct engine_interfaces engine_get_interfaces(const struct engine *e, int group);
+/* Sets whether a start passes over the addresses that wait for their interface or carrier. They are added
+ * when it appears. The call is idempotent. */
+void engine_allow_partial_start(struct engine *e, int group, bool allowed);
 /* Returns true if resources of the started group are being restarted, after a failure or for a reload. */
 bool engine_is_restarting(const struct engine *e, int group);
 /* Restarts a resource of a started group, together with the resources that a reload would restart with it.

@@ -32,7 +32,7 @@ static unsigned families_needing_nonlocal_bind(const struct resource_group *g)
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
                 bool address = resource_type_of(&r->config)->is_address;
-                bool passed_over = config_resource_is_independent(&r->config);
+                bool passed_over = group_runs_without(g, r);
                 if ((passed_over ? any_program : program) && address && r->state != RESOURCE_STARTED)
                         needed |= 1U << (config_resource_ip(&r->config)->family == AF_INET6);
                 program |= resource_type_of(&r->config)->runs_user_program;

@@ -229,6 +229,8 @@ extern const struct resource_ops *const resource_drivers[];
 
 /* Returns the address object of an `address` resource, or NULL for other types. */
 struct address *resource_get_address(const struct resource *r);
+/* Returns true if `r` is a virtual IP whose interface is missing or has no carrier. */
+bool resource_lacks_interface(const struct resource *r);
 /* Returns true if `r` is a virtual IP that refuses a switchover to this node because of a problem with its
  * cloud provider. */
 bool resource_vip_declines_switchover(const struct resource *r);

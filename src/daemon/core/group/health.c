@@ -9,6 +9,8 @@
 #include "api/view_json.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/placement/placement.h"
+#include "config/node_overrides.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/unfence.h"
 
@@ -58,17 +60,58 @@ bool core_health_is_eligible(const struct core *core, int group)
                !core->started[group].tolerated_checks && !core_drill_is_running(core, id);
 }
 
+/* Returns the value for group_report.partial. A group is worth running if it, or a group that runs with it,
+ * has an address that this node can serve. */
+static uint8_t rate_partial_service(const struct core *core, int group)
+{
+        uint32_t id = core->config->group[group].id;
+
+        if (!group_set_contains(&core->unable, id) || group_set_contains(&core->lagging, id) ||
+            core_unfence_excludes_group(core, group))
+                return 0;
+        struct engine_interfaces own = engine_get_interfaces(core->engine, group);
+        unsigned served = own.served;
+        for (uint64_t left = core->settings->group[group].with &
+                             ~placement_stopped_groups(core->settings, cluster_document(core->cluster));
+             left; left &= left - 1)
+                served += engine_get_interfaces(core->engine, __builtin_ctzll(left)).served;
+        if (own.has_other_obstacle || own.missing == 0 || served == 0)
+                return 0;
+        bool degraded = core->unhealthy || group_set_contains(&core->disk_full, id) ||
+                        group_set_contains(&core->outdated, id);
+        return (uint8_t)((own.missing < PARTIAL_DEGRADED ? own.missing : PARTIAL_DEGRADED - 1) |
+                         (degraded ? PARTIAL_DEGRADED : 0));
+}
+
+static bool are_all_links_down(const struct core *core)
+{
+        char name[VIP_IFNAME_SIZE];
+        bool carrier;
+
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                const struct ip *own = config_link_local_ip(core->config, link, core->self);
+                if (own && vip_find_interface(core->vip_manager, own, name, &carrier) && carrier)
+                        return false;
+        }
+        return true;
+}
+
 void core_report_eligibility(struct core *core, int group, const char *text)
 {
         uint32_t id = core->config->group[group].id;
         bool unable = group_set_contains(&core->unable, id) || group_set_contains(&core->lagging, id) ||
                       core_unfence_excludes_group(core, group);
+        struct group_runtime *r = &core->started[group];
 
+        r->partial = rate_partial_service(core, group);
+        r->links_down = r->partial && are_all_links_down(core);
         core_dispatch_event(
                 core, &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
                                               .group = (uint8_t)group,
                                               .yes = core_health_is_eligible(core, group),
                                               .not_ready = unable,
+                                              .partial = r->partial,
+                                              .links_down = r->links_down,
                                               .files_missing = engine_lacks_usable_data(core->engine, group),
                                               .text = text});
 }
@@ -161,6 +204,18 @@ static void prune_removed_groups(const struct config *config, struct group_id_se
         }
 }
 
+/* Reports the changes of interfaces that leave the node not ready, for which the engine sends no report. */
+static void update_partial_service(struct core *core, int group)
+{
+        uint8_t partial = rate_partial_service(core, group);
+
+        if (partial == core->started[group].partial &&
+            (partial && are_all_links_down(core)) == core->started[group].links_down)
+                return;
+        const char *text = engine_get_interfaces(core->engine, group).text;
+        core_report_eligibility(core, group, text ? text : "all interfaces of the group have a carrier");
+}
+
 void core_health_update(struct core *core)
 {
         struct eligibility_state *marks = core_eligibility_state(core);
@@ -181,6 +236,7 @@ void core_health_update(struct core *core)
                 group_set_update(&marks->failed, id, failed);
                 core_checks_update_tolerated(core, g);
                 core_update_retry_alerts(core, g);
+                update_partial_service(core, g);
                 const struct problem *p = find_disqualifying_problem(core, g);
                 if (group_set_contains(&marks->disqualified, id) == (p != NULL))
                         continue;

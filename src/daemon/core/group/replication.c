@@ -45,7 +45,7 @@ static bool has_failover_target(const struct core *core, uint8_t group)
                          &(struct what_if_scenario){.lost = 1ULL << core->self, .group = CLUSTER_GROUPS_MAX},
                          p, NULL);
         return p[group].to != NODE_NONE && p[group].reason != PLACEMENT_DEGRADED_NODE &&
-               p[group].reason != PLACEMENT_NO_NODE_READY;
+               p[group].reason != PLACEMENT_PARTIAL && p[group].reason != PLACEMENT_NO_NODE_READY;
 }
 
 static struct replica_placement get_replica_placement(const struct core *core, uint8_t group)

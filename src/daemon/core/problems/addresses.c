@@ -141,11 +141,12 @@ struct interface_faults {
                 const struct address *address;
                 uint64_t groups;
                 uint64_t needed_by; /* The groups in which the interface has a required address. */
+                char unserved[PROBLEM_TEXT_SIZE / 2]; /* Those addresses whose group runs here. */
         } item[INTERFACE_FAULTS_MAX];
 };
 
 static void add_interface_fault(struct interface_faults *faults, const struct config_resource *r,
-                                const struct address *a, uint64_t group)
+                                const struct address *a, uint64_t group, bool runs_here)
 {
         const char *device = address_ifindex(a) ? address_device(a) : config_as_address(r)->device;
         struct ip network = ip_network(&config_as_address(r)->ip, config_as_address(r)->prefix);
@@ -167,6 +168,11 @@ static void add_interface_fault(struct interface_faults *faults, const struct co
         }
         faults->item[i].groups |= group;
         faults->item[i].needed_by |= config_resource_is_independent(r) ? 0 : group;
+        char *list = faults->item[i].unserved;
+        size_t used = strlen(list);
+        if (runs_here && !config_resource_is_independent(r))
+                text_format(list + used, sizeof(faults->item[i].unserved) - used, "%s%s", used ? ", " : "",
+                            r->name);
 }
 
 static void raise_interface_fault(const struct core *core, const struct problem_sink *to,
@@ -177,9 +183,12 @@ static void raise_interface_fault(const struct core *core, const struct problem_
         const struct problem_type *type = address_ifindex(f->address) ? &interface_down : &interface_missing;
 
         about.warnings_only = !f->needed_by;
-        problem_raise(&about, type, "%s cannot serve virtual IPs: %s", to->node,
-                      address_status_text(f->address))
-                ->disqualifies = f->needed_by && can_disqualify_only_these_groups(core, f->needed_by);
+        struct problem *p = problem_raise(&about, type, "%s cannot serve virtual IPs: %s%s%s", to->node,
+                                          address_status_text(f->address),
+                                          f->unserved[0] ? "; no node serves " : "", f->unserved);
+        p->disqualifies = f->needed_by && can_disqualify_only_these_groups(core, f->needed_by);
+        if (f->unserved[0])
+                p->severity = SEVERITY_SERVICE_DOWN;
 }
 
 static enum address_holder get_address_holder(const struct core *core, int group, instant now, int *ret_owner)
@@ -236,7 +245,7 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                         role.holder = HOLDER_UNKNOWN;
                 address_set_role(a, &role);
                 if (bit && !r->stopped && !address_has_carrier(a))
-                        add_interface_fault(faults, r, a, bit);
+                        add_interface_fault(faults, r, a, bit, holder == HOLDER_SELF);
         }
 }
 

@@ -208,7 +208,7 @@ static bool step_adopting(struct resource_group *g)
                 const struct resource *r = g->resource[i];
                 if (r->state == RESOURCE_PROBING)
                         return false;
-                if (config_resource_is_independent(&r->config))
+                if (group_runs_without(g, r))
                         continue;
                 all = all && (r->state == RESOURCE_STARTED || !is_in_start_scope(g, r));
                 if (is_in_start_scope(g, r) && must_restart_later_resources(r))
@@ -372,6 +372,8 @@ static struct resource *next_to_stop_for_recovery(const struct resource_group *g
                 struct resource *r = g->resource[i - 1];
                 bool stays = r->state == RESOURCE_STARTED &&
                              (r->ops == &resource_ops_address || must_stop_last(g, r, demotion_due));
+                /* An address that waits for its interface keeps its pending duplicate address probe. */
+                stays |= r->state == RESOURCE_STARTING && resource_lacks_interface(r);
                 if (group_resource_needs_stop(r, false) && !stays)
                         return r;
         }

@@ -87,7 +87,8 @@ struct resource_group {
         struct engine_epoch epoch;
         enum engine_start_scope start_scope;
         bool probe_addresses;
-        bool address_conflict; /* The start failed because another host has the address. */
+        bool allows_partial_start; /* See engine_allow_partial_start(). */
+        bool address_conflict;     /* The start failed because another host has the address. */
         /* True if all resources have been running at some time since the last start command. A failure that
          * cannot be repaired is then reported as ENGINE_FAILED instead of ENGINE_START_FAILED. */
         bool was_fully_started;
@@ -210,6 +211,8 @@ void group_thaw(struct resource_group *g);
 /* Performs one step for the independent resources of a group that is up. Returns true if another step should
  * follow immediately. */
 bool group_step_independent(struct resource_group *g);
+/* Returns true if the group counts as started while `r` is not. */
+bool group_runs_without(const struct resource_group *g, const struct resource *r);
 /* Returns true if the start of the group continues without starting `r` or waiting for it. */
 bool group_start_skips(struct resource_group *g, struct resource *r);
 /* Must see every event. Returns true if the event concerns only `r`, so that the group must ignore it.

@@ -142,17 +142,30 @@ static bool may_start(struct resource_group *g, struct resource *r)
         return true;
 }
 
+void resource_group_allow_partial_start(struct resource_group *g, bool allowed)
+{
+        if (allowed && !g->allows_partial_start && g->state == GROUP_STARTING)
+                loop_timer_set_soon(g->step_timer);
+        g->allows_partial_start = allowed;
+}
+
+bool group_runs_without(const struct resource_group *g, const struct resource *r)
+{
+        return config_resource_is_independent(&r->config) ||
+               (g->allows_partial_start && resource_lacks_interface(r));
+}
+
 bool group_start_skips(struct resource_group *g, struct resource *r)
 {
-        if (r->config.stopped)
+        if (r->config.stopped ||
+            (r->state == RESOURCE_STARTING && resource_lacks_interface(r) && group_runs_without(g, r)))
                 return true;
         if (!r->config.optional || r->state == RESOURCE_STARTED)
                 return false;
         if (r->state != RESOURCE_STARTING)
                 return !may_start(g, r);
         /* `haven restart` waits for the result. */
-        return r->ineligible ||
-               (!g->manual_restart && wait_until(g, instant_add(r->retry.since, START_WAIT)));
+        return (!g->manual_restart && wait_until(g, instant_add(r->retry.since, START_WAIT)));
 }
 
 static bool must_stop(struct resource_group *g, const struct resource *r)

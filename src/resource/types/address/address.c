@@ -490,6 +490,12 @@ struct address *resource_get_address(const struct resource *r)
         return r->ops == &resource_ops_address ? ((const struct address_resource *)r)->address : NULL;
 }
 
+bool resource_lacks_interface(const struct resource *r)
+{
+        return resource_get_address(r) && !r->config.address.bgp.daemon &&
+               !address_has_carrier(resource_get_address(r));
+}
+
 bool resource_vip_declines_switchover(const struct resource *r)
 {
         const struct address_resource *a = (const struct address_resource *)r;

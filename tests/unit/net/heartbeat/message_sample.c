@@ -182,8 +182,8 @@ void sample_largest_message(struct message *ret_message)
                               .has_document = true};
         /* A group that migrates cannot be frozen, and a migration takes more bytes. */
         for (uint32_t i = 0; i < DOCUMENT_GROUPS_MAX; i++) {
-                m->group[i] =
-                        (struct group_report){.group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT};
+                m->group[i] = (struct group_report){
+                        .group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT, .partial = 1};
                 m->replica[i] = (struct replica_report){.group = i, .requested = 1, .candidates = 6};
         }
         memcpy(m->lock, "@a-lock.with_the-longest.name-x", sizeof(m->lock));
@@ -193,9 +193,9 @@ void sample_largest_message(struct message *ret_message)
 static bool holds_equal(const struct group_report *a, const struct group_report *b)
 {
         return a->group == b->group && a->state == b->state && epoch_equal(a->epoch, b->epoch) &&
-               epoch_equal(a->sealed, b->sealed) && a->degraded == b->degraded && a->refused == b->refused &&
-               a->start_failed == b->start_failed && a->freeze == b->freeze && a->migration == b->migration &&
-               epoch_equal(a->migration_epoch, b->migration_epoch);
+               epoch_equal(a->sealed, b->sealed) && a->degraded == b->degraded && a->partial == b->partial &&
+               a->refused == b->refused && a->start_failed == b->start_failed && a->freeze == b->freeze &&
+               a->migration == b->migration && epoch_equal(a->migration_epoch, b->migration_epoch);
 }
 
 static bool copies_equal(const struct replica_report *a, const struct replica_report *b)

@@ -159,6 +159,22 @@ static void sync_candidates_are_sent_as_recorded(void **state)
         assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
 }
 
+static void partial_groups_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-partial.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.not_ready = 1;
+        message.group[0].partial = PARTIAL_DEGRADED | 2;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back));
+        golden[n - 2] ^= 1; /* a group without a report */
+        assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
+}
+
 static void maintenance_commands_are_sent_as_recorded(void **state)
 {
         static const enum cluster_command_type kinds[] = {
@@ -580,6 +596,7 @@ int main(void)
                 cmocka_unit_test(the_bytes_are_those_of_the_golden_files),
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
                 cmocka_unit_test(sync_candidates_are_sent_as_recorded),
+                cmocka_unit_test(partial_groups_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
