@@ -57,7 +57,7 @@ lab_files = [
   'cluster/containers', 'cluster/crashes', 'tools/jobs', 'tools/secrets', 'cluster/waiting', 'tools/apply_outcomes', 'tools/web_access',
   'tools/web_operations', 'net/ready_links', 'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout',
   'resource/database/postgresql_slots', 'cluster/recovery',
-  'resource/independent', 'resource/mirror/mirror_quarantine',
+  'resource/independent', 'tools/import_members', 'resource/mirror/mirror_quarantine',
   'cluster/slow_disks', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_outages', 'net/cloud_storm', 'net/partial_network']
 lab_first = 100
 foreach file : lab_files

@@ -250,14 +250,18 @@ bool config_ocf_is_address(const struct config_resource *r)
                is_in_list(r->ocf.agent, agents, ARRAY_SIZE(agents));
 }
 
+bool config_ocf_manages_disk(const char *agent)
+{
+        return is_in_list(agent, disk_agents, ARRAY_SIZE(disk_agents));
+}
+
 bool config_ocf_protects_data(const char *agent)
 {
         static const char *const guards[] = {"heartbeat:sg_persist", "heartbeat:mpathpersist",
                                              "heartbeat:portblock", "heartbeat:lvmlockd",
                                              "pacemaker:controld"};
 
-        return is_in_list(agent, disk_agents, ARRAY_SIZE(disk_agents)) ||
-               is_in_list(agent, data_agents, ARRAY_SIZE(data_agents)) ||
+        return config_ocf_manages_disk(agent) || is_in_list(agent, data_agents, ARRAY_SIZE(data_agents)) ||
                is_in_list(agent, guards, ARRAY_SIZE(guards));
 }
 

@@ -28,3 +28,5 @@ const struct config_resource *config_find_exclusive_data_resource(const struct c
 extern const struct value_type value_type_ocf_agent;
 /* Returns true if the agent, given as PROVIDER:TYPE, is known to manage data or to guard the access to it. */
 bool config_ocf_protects_data(const char *agent);
+/* Returns true if the agent is known to provide a disk or a file system. */
+bool config_ocf_manages_disk(const char *agent);

@@ -10,6 +10,7 @@ import_lib = static_library(
   'pacemaker/audit.c', 'pacemaker/audit_constraints.c', 'pacemaker/audit_fencing.c', 'pacemaker/constraints.c',
   'pacemaker/corosync_parser.c', 'pacemaker/crm_parser.c', 'pacemaker/drbd.c', 'pacemaker/element.c', 'pacemaker/expand.c',
   'pacemaker/fencing.c', 'pacemaker/initial_state.c', 'pacemaker/location.c', 'pacemaker/operations.c', 'pacemaker/options.c',
+  'pacemaker/members.c',
   'pacemaker/pacemaker.c', 'pacemaker/resource.c', 'pacemaker/rule.c', 'pacemaker/sbd.c', 'pacemaker/scheduler_simulation.c',
   'pacemaker/sensors.c', 'pacemaker/utilization.c', 'pacemaker/xml_parser.c',
   include_directories: inc, dependencies: [base, child_blocking, config, director, expat],

@@ -1,5 +1,5 @@
-/* Imports Pacemaker's stopped and unmanaged resources, and its nodes in standby, as the setting
- * 'initial-state'. */
+/* Imports Pacemaker's stopped and unmanaged resources, and its nodes in standby, as the settings
+ * 'initial-state' and 'stopped'. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include <string.h>
@@ -93,25 +93,48 @@ static bool depends_on_stopped_group(const struct pcm_top_resource *u)
         return false;
 }
 
-/* Warns if only some members of a Pacemaker resource group are stopped or unmanaged. haven has one
- * `initial-state` for a whole group. */
-static void report_mixed_member_states(struct pcm_importer *p, const struct pcm_top_resource *u,
-                                       bool unmanaged)
+static void convert_stopped_member(struct pcm_importer *p, const struct pcm_top_resource *u,
+                                   const struct pcm_member *m)
 {
-        for (const struct pcm_member *m = u->member; m; m = m->next)
-                if (unmanaged && !is_unmanaged(p, m))
+        struct import_item *section = pcm_member_section(u, m);
+        const char *id = element_attribute(m->element, "id");
+
+        if (!section)
+                return;
+        if (!pcm_can_be_independent(p, u, m)) {
+                import_add_remark(
+                        p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
+                        "target-role = Stopped of resource %.100s: haven starts the resource with group %s%s, because it manages data; remove "
+                        "the resource from the group if it must stay stopped",
+                        id, u->item->title, u->unmanaged ? " when the maintenance ends" : "");
+                return;
+        }
+        import_set_value(p->im, section, "stopped", "yes");
+        import_add_remark(
+                p->im, REMARK_CHANGED, m->element->location, section,
+                "target-role = Stopped of %sresource %.100s: the resource has 'stopped = yes'; remove the setting to start it%s",
+                is_member_stopped(p, m) ? "" : "a member before ", id,
+                u->successors || u->colocated_dependents
+                        ? ". Unlike Pacemaker, haven starts the groups that depend on its group"
+                        : "");
+}
+
+/* Imports the state of members that differ from their group. A stopped member also stops all later ones. */
+static void convert_member_states(struct pcm_importer *p, const struct pcm_top_resource *u)
+{
+        bool stopped = false;
+
+        for (const struct pcm_member *m = u->member; m; m = m->next) {
+                stopped |= is_member_stopped(p, m);
+                if (u->unmanaged && !is_unmanaged(p, m))
                         import_add_remark(
                                 p->im, REMARK_CHANGED, m->element->location, NULL,
                                 "placement of resource %.100s: Pacemaker manages the resource, but another resource of group %s is "
                                 "unmanaged, so haven leaves the whole group in maintenance",
                                 element_attribute(m->element, "id"), u->item->title);
-                else if (is_member_stopped(p, m) && (unmanaged || !u->stopped))
-                        import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
-                                "target-role = Stopped of resource %.100s: haven starts all resources of group %s%s; remove the resource "
-                                "from the group if it must stay stopped",
-                                element_attribute(m->element, "id"), u->item->title,
-                                unmanaged ? " when the maintenance ends" : "");
+                if (stopped && (u->unmanaged || !u->stopped))
+                        convert_stopped_member(p, u, m);
+        }
 }
 
 void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *u)
@@ -122,7 +145,7 @@ void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_reso
                         : u;
         const char *group = u->item->title;
 
-        report_mixed_member_states(p, u, u->unmanaged);
+        convert_member_states(p, u);
         for (const struct pcm_constraint_edge *l = u->stopped ? NULL : u->with; l; l = l->next)
                 if (l->to->blocked && !l->to->stopped && !l->to->blocked_by_colocation && !u->prerequisites)
                         import_add_remark(

@@ -207,22 +207,43 @@ static const char *get_on_fail_action(const struct pcm_importer *p, struct direc
         return *action ? action : "restart";
 }
 
-/* Returns the value for the group's 'on-failure' setting. If the monitor operations of all members have the
- * same on-fail action, and haven supports it for this group, that action is used. Otherwise the result is
- * "restart". */
+/* Returns the on-fail action that all monitor operations of the member share with `common`, which may be NULL.
+ * Returns "" if they differ. */
+static const char *merge_monitor_actions(const struct pcm_importer *p, const struct pcm_member *m,
+                                         const char *common)
+{
+        for (struct directive *op = first_operation(m->element); op; op = op->next)
+                if (operation_has_name(op, "monitor") && is_operation_enabled(op))
+                        common = !common || strcmp(common, get_on_fail_action(p, op)) == 0
+                                         ? get_on_fail_action(p, op)
+                                         : "";
+        return common;
+}
+
+bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *u,
+                                const struct pcm_member *m)
+{
+        const char *own = merge_monitor_actions(p, m, NULL), *common = own;
+
+        if (!own || strcmp(own, "ignore") != 0 || !pcm_can_be_independent(p, u, m))
+                return false;
+        /* If all members agree, the group's 'on-failure = ignore' is the exact equivalent. */
+        for (const struct pcm_member *other = u->member; other; other = other->next)
+                common = merge_monitor_actions(p, other, common);
+        return !*common || u->disk;
+}
+
+/* Returns the value for the group's 'on-failure' setting. If the monitor operations of all members that are not
+ * optional have the same on-fail action, and haven supports it for this group, that action is used. Otherwise
+ * the result is "restart". */
 static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         const char *common = NULL;
 
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                for (struct directive *op = first_operation(m->element); op; op = op->next) {
-                        if (!operation_has_name(op, "monitor") || !is_operation_enabled(op))
-                                continue;
-                        if (common && strcmp(common, get_on_fail_action(p, op)) != 0)
-                                return "restart";
-                        common = get_on_fail_action(p, op);
-                }
-        if (!common || u->disk || (strcmp(common, "fence") == 0 && !can_fence_all_nodes(p, u)))
+                if (!pcm_ignores_member_failure(p, u, m))
+                        common = merge_monitor_actions(p, m, common);
+        if (!common || !*common || u->disk || (strcmp(common, "fence") == 0 && !can_fence_all_nodes(p, u)))
                 return "restart";
         return text_list_contains(u->everywhere ? "stop,ignore,standby" : "stop,ignore,standby,block,fence",
                                   common)
@@ -277,7 +298,9 @@ void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *
                 import_set_value(p->im, u->item, "on-stop-failure", "%s", on_stop);
         for (const struct pcm_member *m = u->member; m; m = m->next)
                 for (struct directive *op = first_operation(m->element); op; op = op->next)
-                        if (is_operation_enabled(op))
+                        if (is_operation_enabled(op) &&
+                            !(pcm_ignores_member_failure(p, u, m) && !operation_has_name(op, "stop") &&
+                              text_list_contains("ignore,restart", get_on_fail_action(p, op))))
                                 report_changed_on_fail(p, m->element, op, action, on_stop);
         for (struct directive *op = disk ? first_operation(disk) : NULL; op; op = op->next)
                 report_changed_on_fail(p, disk, op, action, on_stop);

@@ -202,7 +202,7 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
 
         if (is_in_word_list(
                     name,
-                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate"))
+                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate critical"))
                 return NULL;
         if (device && is_in_word_list(name, "target-role provides clone-max"))
                 return NULL;

@@ -294,6 +294,7 @@ static void convert_top_resource_to_group(struct pcm_importer *p, struct pcm_top
                         pcm_convert_resource(p, u, m->element, &data);
         if (u->promotable && !u->disk)
                 mark_resources_promotable(p, u);
+        pcm_convert_optional_members(p, u);
         data |= pcm_convert_migration(p, u);
         set_split_brain_protection(p, u, data);
 }
@@ -523,6 +524,7 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                 if (u->item && !u->merged_into)
                         pcm_add_require_and_prefer(&p, u);
         pcm_report_unimported_options(&p);
+        pcm_split_dependent_members(&p);
         mark_known_elements_used(&p);
         directive_report_unused(im, p.root, skip_reasons);
         import_add_remark(

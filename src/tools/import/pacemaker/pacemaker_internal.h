@@ -76,6 +76,7 @@ struct pcm_member {
 struct pcm_colocation {
         struct pcm_top_resource *dependent, *primary;
         double score;
+        const char *influence;   /* the constraint's attribute of that name; "" if it is not set */
         bool dependent_promoted; /* the colocation applies only to the promoted instance of `dependent` */
         /* set if the colocation refers only to the promoted instance of `primary`, or only to its unpromoted
          * instances */
@@ -241,6 +242,21 @@ const char *pcm_operation_default(const struct pcm_importer *p, const char *name
 void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_resource *u);
 void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *u);
 void pcm_report_unimported_options(struct pcm_importer *p);
+
+/* members.c */
+/* Returns whether haven.conf accepts the settings `optional` and `stopped` for the member. */
+bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *u,
+                            const struct pcm_member *m);
+/* Returns the section that was generated for the member, or NULL. */
+struct import_item *pcm_member_section(const struct pcm_top_resource *u, const struct pcm_member *m);
+void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_resource *u);
+/* Gives each service that follows the first service, the addresses and the data of a Pacemaker group its own
+ * haven group. Such a member still causes a failover, but cannot stop the earlier ones for good. Call this
+ * function last, because the other steps assume one group for each top-level resource. */
+void pcm_split_dependent_members(struct pcm_importer *p);
+/* Returns whether the member becomes optional because of on-fail = ignore (operations.c). */
+bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *u,
+                                const struct pcm_member *m);
 
 /* expand.c */
 /* expands id-ref references, resource templates and the meta attribute "container" */

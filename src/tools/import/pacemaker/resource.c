@@ -89,7 +89,8 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
                 for (struct directive *pair = set->first; pair; pair = pair->next) {
                         const char *name = element_attribute(pair, "name");
                         if (!config_ocf_is_parameter_name(name) || pcm_is_legacy_meta_attribute(name) ||
-                            text_list_contains("promotable,warm", name) || import_find_item(r, name))
+                            text_list_contains("promotable,warm,optional,stopped", name) ||
+                            import_find_item(r, name))
                                 continue;
                         import_set_value(p->im, r, arena_strndup(&p->im->arena, name, strlen(name)), "%s",
                                          element_parameter(e, name));

@@ -163,6 +163,60 @@ def test_members_that_disagree_on_on_fail_are_reported(crm: Importer) -> None:
     assert "on-failure" not in done.text and "on-fail = ignore of the monitor operation of resource x" in done.report
 
 
+IP = "primitive ip IPaddr2 params ip=192.0.2.9 cidr_netmask=24\n"
+FS = "primitive fs Filesystem params device=/dev/sdb directory=/srv fstype=ext4\n"
+
+
+def members(done: Imported) -> dict[str, list[str]]:
+    """The names of each group's resources, followed by their settings `optional` and `stopped`."""
+    checked = subprocess.run([HAVEN, "check", "-"], input=done.text, capture_output=True, text=True, check=False)
+    assert done.status == 0 and checked.returncode == 0, done.text + done.report + checked.stderr
+    return {group: [" ".join([name, *re.findall(r"(optional|stopped) = yes", body)]) for name, body in
+                    re.findall(r"\b(?:address|service|ocf|drbd|filesystem) ([^ =]+) \{(.*?)\}", re.sub(r"#.*", "", text), re.DOTALL)]
+            for group, text in re.findall(r"^group (\S+) \{(.*?)^\}", done.text, re.MULTILINE | re.DOTALL)}
+
+
+@pytest.mark.parametrize("order, groups", [
+    ("ip x", {"g": ["192.0.2.9/24", "x"]}), ("ip fs x", {"g": ["192.0.2.9/24", "fs", "x"]}),
+    ("x y ip", {"g": ["x", "y", "192.0.2.9/24"]}), ("x y fs z", {"g": ["x", "y", "fs"], "z": ["z"]}),
+    ("ip x y z", {"g": ["192.0.2.9/24", "x"], "y": ["y"], "z": ["z"]})])
+def test_services_at_the_end_of_a_group_become_dependent_groups(crm: Importer, order: str, groups: dict[str, list[str]]) -> None:
+    primitives = {"ip": IP, "fs": FS, "x": X, "y": Y, "z": Z}
+    assert members(crm(THREE + POWER + "".join(primitives[name] for name in order.split()) + "group g %s\n" % order)) == groups
+
+
+def test_a_dependent_member_keeps_the_placement_and_the_successors_of_its_group(crm: Importer) -> None:
+    done = crm(PAIR + IP + X + Y + Z + "group g ip x y meta resource-stickiness=100\nlocation l g 50: b\norder o inf: g z\n")
+    assert "nodes = {b, a} failback = manual with = {g} restart-with = {g}" in done.section("group y")
+    assert "restart-with = {g, y}" in done.section("group z") and "resource y became group y" in done.report
+    assert [done.groups(failed)[name] for failed in ("", "b") for name in "gy"] == ["b", "b", "a", "a"]
+
+
+@pytest.mark.parametrize("text, groups", [
+    ("primitive y systemd:y op monitor interval=9 on-fail=ignore\ngroup g x y ip", {"g": ["x", "y optional", "192.0.2.9/24"]}),
+    ("primitive y systemd:y meta critical=false\ngroup g ip x y", {"g": ["192.0.2.9/24", "x", "y optional"]}),
+    ("primitive y systemd:y meta critical=false\ngroup g x y ip", {"g": ["x", "y", "192.0.2.9/24"]}),
+    ("primitive y systemd:y meta critical=false\ngroup g ip x\ncolocation c inf: y g", {"g": ["192.0.2.9/24", "x"], "y": ["y optional"]}),
+    ("primitive y systemd:y meta target-role=Stopped\ngroup g x y ip", {"g": ["x", "y stopped", "192.0.2.9/24 stopped"]})])
+def test_members_become_optional_or_stopped(crm: Importer, text: str, groups: dict[str, list[str]]) -> None:
+    assert members(crm(PAIR + IP + "primitive x systemd:x op monitor interval=9\n" + text + "\n")) == groups
+
+
+@pytest.mark.parametrize("influence, name", [("false", "y optional"), ("true", "y")])
+def test_the_influence_of_a_colocation_decides_whether_its_dependent_is_optional(crm: Importer, influence: str, name: str) -> None:
+    done = crm("""<cib><configuration><nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes><resources>
+<primitive id="x" class="systemd" type="x"/><primitive id="y" class="systemd" type="y"/></resources><constraints>
+<rsc_colocation id="c" rsc="y" with-rsc="x" score="INFINITY" influence="%s"/></constraints></configuration></cib>""" % influence)
+    assert members(done) == {"x": ["x"], "y": [name]}
+
+
+@pytest.mark.parametrize("option, remark", [("meta target-role=Stopped", "because it manages data"),
+                                            ("meta critical=false", "cannot be optional")])
+def test_a_file_system_becomes_neither_optional_nor_stopped(crm: Importer, option: str, remark: str) -> None:
+    done = crm(THREE + POWER + X + FS.strip() + " " + option + "\ngroup g x fs\n")
+    assert members(done) == {"g": ["x", "fs"]} and remark in done.report
+
+
 def test_sbd_of_a_pair(crm: Importer) -> None:
     done = crm(PAIR + X + "primitive sbd stonith:external/sbd\n")
     assert done.status == 0 and done.section("fence sbd") == "agent = disk node = {a, b} option = {device=/dev/sdx}"
