@@ -40,7 +40,7 @@ _Static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
                "the survey has room for all nodes and groups");
 
 /* Manual: The interface of a virtual IP does not exist on the node, or no interface is in the address's
- * network. */
+ * network. Severity: `redundancy-lost`; `service-down` on the active node. */
 static const struct problem_type interface_missing = {
         .code = "interface-missing",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -48,7 +48,8 @@ static const struct problem_type interface_missing = {
         .remedy = "configure the interface on that node, or correct the 'device' setting of the address",
 };
 
-/* Manual: The interface of a virtual IP is disabled or has no carrier. */
+/* Manual: The interface of a virtual IP is disabled or has no carrier. Severity: `redundancy-lost`;
+ * `service-down` on the active node. */
 static const struct problem_type interface_down = {
         .code = "interface-down",
         .severity = SEVERITY_REDUNDANCY_LOST,

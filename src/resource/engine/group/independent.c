@@ -18,12 +18,14 @@
 /* How long the problem stays listed after a start, so that a crash loop is one problem. */
 #define PROBLEM_HOLD_TIME span_s(10)
 
+/* Manual: A resource with `optional = yes` has failed, and has not run for 10 s since. haven keeps trying. */
 static const struct problem_type optional_resource_failed = {
         .code = "optional-resource-failed",
         .severity = SEVERITY_WARNING,
         .remedy = "repair the resource on that node; haven keeps trying to start it",
 };
 
+/* Manual: A single resource of a running group cannot be stopped, so a switchover would fail. */
 static const struct problem_type resource_stop_failed = {
         .code = "resource-stop-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
