@@ -320,6 +320,7 @@ class Writer:
         owner.ask("create table if not exists numbers (n bigint)")
         [(last,)] = owner.ask("select coalesce(max(n), 0) from numbers")  # of the writer before
         self.group, self.acknowledged, self.number, self.ends = group, [], last, False
+        self.paused = threading.Lock()  # while a test holds it, no row is on its way
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
 
@@ -329,9 +330,10 @@ class Writer:
             try:
                 if connection is None:
                     connection = self.group.nodes[self.group.owner].connect()
-                self.number += 1
-                if self.group.kind.insert(connection, self.number):
-                    self.acknowledged.append(self.number)
+                with self.paused:
+                    self.number += 1
+                    if self.group.kind.insert(connection, self.number):
+                        self.acknowledged.append(self.number)
                 time.sleep(0.002)  # a disk would take it; a follower that takes in one row after the other has to keep up
             except Exception:
                 connection = None

@@ -257,7 +257,8 @@ def test_a_crash_is_recognized_wherever_the_binary_log_is(group, options):
     Group.first(g, "alpha")  # with a new database, whose log has always been there
     writer = Writer(g)
     writer.more()
-    beta.stop_receiving()
+    with writer.paused:  # or beta might receive the row, and only its acknowledgment would be missing
+        beta.stop_receiving()
     writer.stands()
     unacknowledged = writer.number
     alpha.kill()
@@ -284,7 +285,8 @@ def test_an_adopted_server_that_dies_during_its_demotion_saves_what_it_rolls_bac
     g, alpha, beta = start_pair(group)
     writer = Writer(g)
     writer.more()
-    beta.stop_receiving()
+    with writer.paused:  # or beta might receive the row, and only its acknowledgment would be missing
+        beta.stop_receiving()
     writer.stands()
     unacknowledged = writer.number
     alpha.close()
