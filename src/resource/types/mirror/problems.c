@@ -167,6 +167,8 @@ static void raise_helper_problems(const struct mirror_resource *m, const struct 
         const char *path = m->r.config.name;
 
         for (size_t i = 0; i < s->problem_count; i++) {
+                if (strcmp(s->problem[i].code, diverged.code) == 0)
+                        problem_raise(to, &diverged, "%s", s->problem[i].cause);
                 if (strcmp(s->problem[i].code, files_quarantined.code) == 0)
                         problem_set_remedy(
                                 problem_raise(to, &files_quarantined, "%s", s->problem[i].cause),
