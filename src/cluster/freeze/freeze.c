@@ -66,7 +66,7 @@ bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
         ownership_set_state(c, g, OWNERSHIP_STARTING);
         cluster_log(
                 c, EVENT_GROUP_STOPPED, CODE_GROUP_FROZEN, group->name,
-                "virtual IPs removed and services paused (frozen) on %s, because %s; the group resumes if the node reconnects within %s and no other node has taken over",
+                "virtual IPs removed and services frozen on %s, because %s; the group resumes if the node reconnects within %s and no other node has taken over",
                 cluster_node_name(c, c->settings->self), why,
                 duration_format(group->freeze_timeout, timeout));
         cluster_add_action(c, ACTION_FREEZE, g, t->epoch, false);

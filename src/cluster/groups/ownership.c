@@ -169,13 +169,12 @@ void ownership_check_lease_expiry(struct cluster *c)
                         cluster_log(
                                 c, EVENT_LEASE_LOST, CODE_LEASE_EXPIRED,
                                 cluster_node_name(c, c->settings->self),
-                                "this node stops or freezes its groups, because it lost contact with the cluster leader and could not renew its permission to run them (lease); check the quorum with 'haven status'");
+                                "this node stops or freezes its groups, because it lost contact with the cluster leader and could not renew its lease; check the quorum with 'haven status'");
                 logged = true;
                 if (freeze_begin(c, g, "the node has lost contact with the cluster"))
                         continue;
                 ownership_stop_group(
-                        c, g,
-                        "this node lost contact with the cluster leader, so its permission to run groups (lease) has expired");
+                        c, g, "this node lost contact with the cluster leader, so its lease has expired");
         }
 }
 
@@ -264,7 +263,7 @@ const char *ownership_start_blocked_reason(struct cluster *c, uint8_t g, const s
         if (a->unconfirmed_count != 0 && group->exclusive_data && !presumed)
                 return "the previously active node has not confirmed that it stopped the group";
         if (fencing_has_split_brain_risk(c, g))
-                return "another node might start the group at the same time, and has not been fenced (powered off) yet";
+                return "another node might start the group at the same time, and has not been fenced yet";
         return NULL;
 }
 

@@ -362,7 +362,7 @@ static void validate_poison_pill(struct config_tree *t, const struct config *c, 
                 config_error(
                         t, f->place,
                         "fence %s: agent = disk relies on a watchdog to reset a node that cannot read its "
-                        "poison pill (the reset request on the shared disk); add a watchdog { } section",
+                        "poison pill; add a watchdog { } section",
                         f->name);
         else if (f->timeout.us < minimum.us)
                 config_error(t, f->place,

@@ -25,10 +25,10 @@ static void report_manifest_damage(char *text, size_t size)
                 return;
         }
         if (mirror_main.rebuild_error)
-                text_format(text, size, "the manifest (file index) %s is damaged and cannot be rebuilt: %s",
+                text_format(text, size, "the manifest %s is damaged and cannot be rebuilt: %s",
                             mirror_main.mirror.manifest_path, strerror(-mirror_main.rebuild_error));
         else
-                text_format(text, size, "the manifest (file index) %s is damaged and is about to be rebuilt",
+                text_format(text, size, "the manifest %s is damaged and is about to be rebuilt",
                             mirror_main.mirror.manifest_path);
         mirror_problem_set("mirror-manifest-damaged", "%s", text);
 }

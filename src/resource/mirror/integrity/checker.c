@@ -59,8 +59,8 @@ bool checker_open(struct checker *c, const char *directory, char why[static TREE
         if (!error && c->hash)
                 return true;
         if (error)
-                text_format(why, TREE_ERROR_SIZE, "cannot read the manifest (file index) %s: %s",
-                            c->mirror->manifest_path, strerror(-error));
+                text_format(why, TREE_ERROR_SIZE, "cannot read the manifest %s: %s", c->mirror->manifest_path,
+                            strerror(-error));
         else
                 text_copy(
                         why, TREE_ERROR_SIZE,

@@ -495,7 +495,7 @@ static void report_error(struct mirror_replica *f, int error)
                             "cannot write the files or the manifest: %s", strerror(-error));
                 mirror_set_status_text(
                         m,
-                        "this replica cannot write the mirrored files or the manifest (file index) %s: %s; check the free space and the state of this server's disks",
+                        "this replica cannot write the mirrored files or the manifest %s: %s; check the free space and the state of this server's disks",
                         m->manifest_path, strerror(-error));
                 return;
         default:

@@ -175,9 +175,7 @@ static void run_verification(struct verification *v)
 
         manifest_check_integrity(v->checker.manifest);
         if (manifest_is_damaged()) {
-                request_fail(
-                        r,
-                        "the manifest (file index) is damaged and is being rebuilt; run the command again");
+                request_fail(r, "the manifest is damaged and is being rebuilt; run the command again");
                 return;
         }
         bool compared = wait_for_full_comparison(v, &missing);
@@ -189,7 +187,7 @@ static void run_verification(struct verification *v)
         }
         int error = verify_files_below_path(v, r->path);
         if (error) {
-                request_fail(r, "cannot read the manifest (file index): %s", strerror(-error));
+                request_fail(r, "cannot read the manifest: %s", strerror(-error));
                 return;
         }
         if (json_is_true(json_object_get(r->arguments, "repair")))
