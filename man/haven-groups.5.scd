@@ -67,9 +67,9 @@ and stop in reverse order.
 	Range: 0s to 8760h. Default: 0s.
 
 *give-up* = *yes*|*no*
-	With *no*, a group that has failed on every node is started again on its nodes in turn, with a delay that doubles up to 10s. Each node
-	sends one alert for the whole series. If only a check fails, and moving the group cannot help, the group keeps running with its
-	addresses. A group with *everywhere = yes* is retried when no node without a failure record can run it.
+	With *no*, a group that has failed on every node is started again on its nodes in turn, with a delay that doubles up to 10s, or up to 2s
+	if its starts succeed. Each node sends one alert for the whole series. If only a check fails, and moving the group cannot help, the
+	group keeps running with its addresses. A group with *everywhere = yes* is retried when no node without a failure record can run it.
 
 	With *yes*, a failure record excludes its node, and only *haven clear* or *forgive* removes the record. The same applies with
 	*on-failure = stop*, and while any node runs a release before 0.4.0. Default: no.

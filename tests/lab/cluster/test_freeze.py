@@ -1,6 +1,7 @@
 """Short disturbances: a group is frozen and resumed instead of being restarted (settings freeze-timeout and failover-delay)."""
 import contextlib
 import os
+import signal
 from pathlib import Path
 
 import pytest
@@ -8,9 +9,11 @@ import pytest
 from databases_hand import POSTGRESQL
 from lab import now, wait_for
 from lab.haven import CALM, OWN, group_text
+from lab.server import SLEEP
 from test_copies import copies  # noqa: F401
 from test_detach import CLIENT, SERVER, program
 from test_mirror import SITE, wait_alike, wait_filled
+from test_services import active, resource, wait_told
 
 pytestmark = pytest.mark.memory
 
@@ -425,3 +428,88 @@ def started(pid):
             return int(f.read().rpartition(")")[2].split()[19])
     except OSError:
         return float("inf")
+
+
+# haven agrees with systemd about a frozen unit, whoever freezes, thaws or restarts it.
+
+RELOADABLE = SLEEP + "ExecReload=/usr/bin/true\n"
+LONG_FREEZE = "freeze-timeout = 1h\nfailover-delay = 1h"
+
+
+def start_unit(lab, servers, unit, settings=LONG_FREEZE, words=""):
+    c = servers(arbiter="ping", timing=CALM, units={"app": unit},
+                groups=[group_text("web", ["alpha", "beta"], lab.floating(), settings, first="service app { %s }" % words)])
+    if not c.machine("alpha").cgroup:
+        pytest.skip("freezing requires cgroup version 2")
+    c.start()
+    c.wait_group("web", "alpha")
+    return c, c["alpha"]
+
+
+def show(node, name):
+    return node.sh("systemctl show -P %s app" % name).stdout.strip()
+
+
+def systemd_version(node):
+    return int(node.sh("systemctl --version").stdout.split()[1])
+
+
+def wait_unit_stopped(node):
+    wait_for(lambda: active(node, "app") in ("inactive", "failed"), 30, node.log)
+
+
+@pytest.mark.parametrize("command", ["reload", "restart", "thaw"])
+def test_a_thawed_unit_does_not_run_beside_its_successor(lab, servers, command):
+    c, alpha = start_unit(lab, servers, RELOADABLE, "freeze-timeout = 1h", "resumable = yes")
+    if command != "thaw" and systemd_version(alpha) >= 256:
+        pytest.skip("this systemd refuses jobs for a frozen unit")
+    lab.cut(alpha.machine, "front")
+    c.wait_group("web", "beta")
+    assert show(alpha, "FreezerState") == "frozen"
+    alpha.sh("systemctl %s app" % command, check=False)  # haven's stop may cancel the job
+    wait_unit_stopped(alpha)
+    wait_code(alpha, "freeze-failed")
+    lab.heal()
+    c.wait_group("web", "alpha")
+    assert "group-resumed" not in codes(alpha)
+
+
+def test_a_unit_with_a_watchdog_is_stopped_instead_of_frozen(lab, servers):
+    _, alpha = start_unit(lab, servers, SLEEP + "WatchdogSec=1h\n")
+    if systemd_version(alpha) >= 257:
+        pytest.skip("this systemd may stop the watchdog of a frozen unit")
+    wait_for(lambda: "WatchdogSec" in alpha.haven("explain", "web").stdout, 30, lambda: alpha.haven("explain", "web").stdout)
+    lab.silence(alpha.machine)
+    wait_unit_stopped(alpha)
+
+
+def test_a_unit_that_was_restarted_unnoticed_does_not_count_as_resumed(lab, servers):
+    """The bus delivers systemd's signals only after the resumption has begun."""
+    c, alpha = start_unit(lab, servers, SLEEP)
+    if systemd_version(alpha) >= 256:
+        pytest.skip("this systemd refuses jobs for a frozen unit")
+    lab.silence(alpha.machine)
+    wait_for(lambda: resource(alpha)["state"] == "frozen", 30, alpha.log)
+    bus = alpha.machine.pids("dbus-daemon")
+    alpha.machine.kill(bus, signal.SIGSTOP)
+    alpha.sh("systemctl restart app")
+    lab.heal()
+    wait_for(lambda: resource(alpha)["state"] == "starting", 30, alpha.log)
+    alpha.machine.kill(bus, signal.SIGCONT)
+    c.wait_group("web", "alpha")
+    assert codes(alpha).count("group-started") == 2 and "group-resumed" not in codes(alpha)
+
+
+def test_a_unit_that_stays_frozen_outside_haven_is_restarted(lab, servers):
+    _, alpha = start_unit(lab, servers, SLEEP, words="start-timeout = 5s")
+    pid = show(alpha, "MainPID")
+    alpha.sh("systemctl freeze app")
+    wait_told(alpha, "group-restarted", "frozen outside of haven")
+    assert show(alpha, "FreezerState") == "running" and show(alpha, "MainPID") not in (pid, "0")
+
+
+def test_the_start_limit_of_systemd_does_not_refuse_a_restart_unit(lab, servers):
+    _, alpha = start_unit(lab, servers, "[Unit]\nStartLimitIntervalSec=1h\nStartLimitBurst=2\n" + SLEEP)
+    for count in (1, 2, 3):
+        alpha.sh("systemctl kill -s KILL app")
+        wait_code(alpha, "group-restarted", count)
