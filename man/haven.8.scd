@@ -215,6 +215,12 @@ at most 63 bytes.
 	the node is still running, two nodes might write to the same data and destroy it.* The command is refused while heartbeats arrive from
 	the node. An event records who gave the confirmation.
 
+	Without a quorum, the command waits 5 s for a leader, and then records the confirmation on this node only, until the node is heard or
+	havend restarts. When all missing nodes are confirmed, the remaining nodes become the only voters, and start the groups. Databases and
+	mirrors then need *--accept-loss*. A missing node gets its vote back when it returns; *start it only when it can reach a remaining
+	node*. The quorum cannot be forced on a node without a cluster state, against an arbiter whose vote would complete the quorum, or beside
+	a node of an earlier release.
+
 *drain* _SERVER_
 	Stops this node's directors from sending new connections to a real server, which is an address with or without a port. Existing
 	connections continue, and *haven lvs* shows how many remain. The server stays drained until *haven undrain* or a reboot of this node.

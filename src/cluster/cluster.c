@@ -486,7 +486,7 @@ instant cluster_next_step_deadline(const struct cluster *c)
                 }
         if (instant_before(c->last_step, c->reconnect_until))
                 due = instant_min(due, c->reconnect_until);
-        if ((arbiter_is_strong(c) && instant_before(c->last_step, c->arbiter_due)) ||
+        if ((arbiter_is_consulted(c) && instant_before(c->last_step, c->arbiter_due)) ||
             (arbiter_active_type(c) == CLUSTER_ARBITER_WEAK &&
              instant_before(c->last_step, c->arbiter_needed_until)))
                 due = instant_min(due, c->arbiter_due);

@@ -586,6 +586,7 @@ struct quorum_status {
         const char *unwritable_node; /* a node that cannot write its state; NULL: all can */
         uint8_t disk_error;          /* the errno of the write error on `unwritable_node` */
         char offline_names[3 * CLUSTER_NAME_SIZE]; /* names of the offline voters, as many as fit */
+        uint8_t unlisted_voters;                   /* voters that this node's configuration no longer lists */
 };
 struct quorum_status cluster_quorum_status(const struct cluster *c, instant now);
 enum reason_code quorum_status_code(const struct quorum_status *s);
@@ -594,5 +595,8 @@ enum reason_code quorum_status_code(const struct quorum_status *s);
 enum reason_code quorum_status_arbiter_code(const struct quorum_status *s);
 /* Describes how many more failures the quorum tolerates. */
 void quorum_status_text(const struct quorum_status *s, char *text, size_t size);
+/* Writes what an operator must do if the missing votes will not return, and returns true. Returns false if
+ * haven knows no better remedy than to bring the missing nodes or the arbiter back. */
+bool cluster_lost_quorum_remedy(const struct cluster *c, char *text, size_t size);
 /* Writes the output of `haven explain`: where the group should run and why, node by node. */
 void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);

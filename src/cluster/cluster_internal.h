@@ -74,6 +74,8 @@ uint8_t voters_quorum_size(const struct cluster *c, uint64_t set);
 /* Returns whether `nodes`, plus the strong arbiter if `strong` is set, form a quorum. During a membership
  * change, a quorum of both the old and the new voters is required. */
 bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong);
+/* As voters_have_quorum(), but assumes the vote of an arbiter of any type if `arbiter` is set. */
+bool voters_could_have_quorum(const struct cluster *c, uint64_t nodes, bool arbiter);
 /* As voters_have_quorum(), but counts a weak arbiter's granted vote where arbiter_weak_vote_counts() allows
  * it. */
 bool voters_have_weak_arbiter_quorum(const struct cluster *c, uint64_t nodes, span silence);
@@ -84,6 +86,23 @@ instant voters_quorum_lease_end(const struct cluster *c, bool with_arbiter);
 /* Returns the type of the arbiter, or CLUSTER_ARBITER_ABSENT if the arbiter has no vote. It votes only if the
  * number of voters is even, before or after any membership change in progress. */
 enum cluster_arbiter_type arbiter_active_type(const struct cluster *c);
+
+/* consensus/forced_quorum.c (rule 48) */
+/* A forced quorum raises the term by at least this much. */
+#define FORCED_TERM_INCREMENT 256
+/* Handles a command to which no leader has replied. Returns true if the quorum has been forced, so that the
+ * next leader can complete the command. Otherwise *ret_error is the command's result. */
+bool forced_quorum_confirm_off(struct cluster *c, const struct cluster_command *o,
+                               enum command_error *ret_error);
+/* Forgets a confirmation when the node is heard again or the quorum is back. */
+void forced_quorum_update(struct cluster *c);
+/* Gives up this node's frozen and unstarted assignments, which the lost nodes may have superseded. */
+void forced_quorum_end_assignments(struct cluster *c);
+/* Returns the configured nodes that were declared off and have not returned. */
+uint64_t forced_quorum_absent_nodes(const struct cluster *c);
+/* Returns whether every message to the node must carry the replicated state. A node that learned only the
+ * term of a forced quorum could win a later term with the former voters. */
+bool forced_quorum_must_send_state(const struct cluster *c, uint8_t to, instant now);
 
 /* consensus/receive.c */
 void cluster_receive_message(struct cluster *c, const struct message *m, uint8_t link);
@@ -146,6 +165,18 @@ bool arbiter_weak_vote_counts(const struct cluster *c, uint64_t set, span silenc
 static inline bool arbiter_is_strong(const struct cluster *c)
 {
         return arbiter_active_type(c) == CLUSTER_ARBITER_STRONG;
+}
+/* Returns whether a strong arbiter must be kept up to date even if it has no vote, so that it cannot elect a
+ * node that was declared off (rule 48). */
+static inline bool arbiter_guards_forced_quorum(const struct cluster *c)
+{
+        return c->settings->arbiter == CLUSTER_ARBITER_STRONG && !c->settings->arbiter_stateless &&
+               forced_quorum_absent_nodes(c);
+}
+/* Returns whether this node sends requests to a strong arbiter. */
+static inline bool arbiter_is_consulted(const struct cluster *c)
+{
+        return arbiter_is_strong(c) || arbiter_guards_forced_quorum(c);
 }
 /* Return the arbiter's own failure timeout and lease duration, which are at least those of the nodes. */
 span arbiter_failure_timeout(const struct cluster *c);
@@ -356,6 +387,8 @@ void everywhere_update_local_state(struct cluster *c, uint8_t g);
 
 /* consensus/fencing.c */
 void fencing_update(struct cluster *c);
+/* Records in the replicated state that an operator has confirmed that the node is off. */
+void fencing_record_node_off(struct cluster *c, uint8_t node);
 /* Returns whether the group cannot start on this node before the node has been unfenced. */
 bool fencing_awaits_unfencing(const struct cluster *c, uint8_t g);
 void fencing_assume_silent_nodes_active(struct cluster *c);

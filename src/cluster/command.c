@@ -238,11 +238,24 @@ static void process_local_command(struct cluster *c)
                 complete_command(c, 0, COMMAND_OK);
 }
 
+static void expire_oldest_command(struct cluster *c)
+{
+        enum command_error error;
+
+        if (!forced_quorum_confirm_off(c, &c->command[0], &error)) {
+                complete_command(c, 0, error);
+                return;
+        }
+        for (uint8_t i = 0; i < c->command_count; i++)
+                c->command_deadline[i] = instant_add(c->now, span_s(COMMAND_TIMEOUT_S));
+}
+
 void cluster_process_commands(struct cluster *c)
 {
+        forced_quorum_update(c);
         if (c->command_count)
                 process_local_command(c);
         while (c->command_count && instant_reached(c->now, c->command_deadline[0]) &&
                c->output->completed_count < CLUSTER_PENDING_COMMANDS_MAX)
-                complete_command(c, 0, COMMAND_ERR_NO_LEADER);
+                expire_oldest_command(c);
 }

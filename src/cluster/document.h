@@ -116,6 +116,8 @@ struct assignment {
         /* Identifies the last time that an operator chose the group's data; none if that has never happened
          * (replication rule K12). */
         struct epoch data_choice;
+        /* The group has mirrors, and has not run since an operator forced the quorum (rule 48). */
+        bool files_in_doubt;
         /* If this entry is a lock (groups/lock.c), its name including LOCK_NAME_PREFIX; "" for a group. The
          * name is stored here because no configuration file contains it. */
         char lock[DOCUMENT_NAME_SIZE];

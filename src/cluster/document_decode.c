@@ -163,6 +163,7 @@ static void decode_group_field(enum group_field tag, struct reader *r, struct as
                 a->data_choice = decode_epoch(r);
                 fail_unless(r, !epoch_is_none(a->data_choice));
                 break;
+        case GROUP_FIELD_FILES_IN_DOUBT: a->files_in_doubt = true; break;
         case GROUP_FIELD_COUNT: break;
         }
 }

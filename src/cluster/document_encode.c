@@ -112,6 +112,8 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
                 put_epoch(w, a->data_choice);
                 writer_end_part(w, content);
         }
+        if (a->files_in_doubt)
+                writer_end_part(w, writer_begin_field(w, GROUP_FIELD_FILES_IN_DOUBT));
 }
 
 static void put_groups(struct writer *w, const struct document *d)

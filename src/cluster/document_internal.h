@@ -60,6 +60,7 @@ enum group_field {
         GROUP_FIELD_MAINTENANCE, /* remaining time u64, resource u32; requires FEATURE_MAINTENANCE */
         GROUP_FIELD_MIGRATION,   /* source u8, target u8, source_epoch, epoch; requires FEATURE_MIGRATION */
         GROUP_FIELD_DATA_CHOICE, /* epoch; omitted if there is none */
+        GROUP_FIELD_FILES_IN_DOUBT, /* a flag without content */
         GROUP_FIELD_COUNT
 };
 

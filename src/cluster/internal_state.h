@@ -327,6 +327,8 @@ struct cluster {
         struct peer peer[CLUSTER_NODES_MAX];
         uint8_t unconfigured_count;
 
+        /* The silent nodes that an operator has confirmed to be off while there is no quorum (rule 48). */
+        uint64_t declared_off;
         uint32_t next_command_id;
         /* pending commands of this node's operators, oldest first */
         struct cluster_command command[CLUSTER_PENDING_COMMANDS_MAX];

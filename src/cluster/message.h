@@ -204,6 +204,9 @@ struct cluster_command {
         /* text_hash() of a resource's name; 0: none. Used only by the commands for which
          * command_is_scoped_maintenance() is true. */
         uint32_t resource;
+        /* For COMMAND_CONFIRM_OFF, the seconds since 2020, which order the forced quorums of different nodes
+         * (rule 48). If this is 0, the command needs a leader. The value is not sent to other nodes. */
+        uint32_t wall_clock_s;
 };
 
 static inline bool command_is_scoped_maintenance(enum cluster_command_type kind)

@@ -55,6 +55,9 @@ static const char *const code_names[CODE_COUNT] = {
         [CODE_QUORUM_LOST] = "quorum-lost",
         /* Manual: @event quorum: A majority responds to the leader again. */
         [CODE_QUORUM_RESTORED] = "quorum-restored",
+        /* Manual: @event quorum: An operator has confirmed that all missing nodes are off, and the remaining
+         * nodes continue without their votes. */
+        [CODE_QUORUM_FORCED] = "quorum-forced",
         /* Manual: @event quorum: The arbiter has given this node the vote that it needs for quorum. */
         [CODE_ARBITER_VOTE_GRANTED] = "arbiter-vote-granted",
         /* Manual: @event quorum: The arbiter refuses its vote to this node. */
@@ -163,7 +166,7 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @event group-blocked: The group's `everywhere` setting was turned off. The group must
          * stop on all nodes before it starts on one.
          * @group: The group's `everywhere` setting was turned off, and a node might still be running the
-         * group. Remedy: Start or remove that node. */
+         * group. Remedy: Start that node, or remove it and run `haven confirm-off`. */
         [CODE_LEAVING_EVERYWHERE] = "leaving-everywhere",
         /* Manual: @event group-blocked: The named node could not be powered off.
          * @node: The node could not be powered off. Only the leader reports this code. Remedy: Repair the
@@ -358,8 +361,9 @@ static const char *const code_names[CODE_COUNT] = {
         [CODE_NODE_NEVER_SEEN] = "node-never-seen",
         /* Manual: @node: The node was fenced, or is confirmed to be off. */
         [CODE_NODE_OFF] = "node-off",
-        /* Manual: @node: The node's configuration lists different nodes or has a different arbiter.
-         * Remedy: Make the configuration identical on all nodes. */
+        /* Manual: @node: The node's configuration lists different nodes or has a different arbiter, or
+         * `haven init` has given the node a new cluster state. Remedy: Make the configuration identical on
+         * all nodes, or follow `haven health`. */
         [CODE_MEMBERS_DIFFER] = "members-differ",
         /* Manual: @node: This node has had no contact with any other node since havend started. Remedy:
          * Check the network and the other nodes. */
@@ -373,7 +377,7 @@ static const char *const code_names[CODE_COUNT] = {
          * Add the address to an interface. */
         [CODE_ADDRESS_MISSING] = "address-missing",
         /* Manual: @group: This node has no quorum, so the group cannot start or fail over. Remedy: Start
-         * the missing nodes, or repair the network.
+         * the missing nodes, or repair the network. If they are lost, run `haven confirm-off NODE` for each.
          * @quorum: Fewer votes are available than required. */
         [CODE_NO_QUORUM] = "no-quorum",
         /* Manual: @group: The node that runs the group is unreachable. The group fails over when that

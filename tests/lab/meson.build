@@ -39,6 +39,7 @@ lab_files = [
   'resource/database/data_mariadb_history', 'resource/database/mariadb_three_nodes',
   'resource/database/mariadb_storm', 'quorum/ready_arbiter', 'resource/ocf', 'cluster/orders', 'monitor/kinds', 'resource/promotable',
   'resource/promotable_data',
+  'quorum/lost_majority', 'cluster/operator_waits',
   'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover', 'resource/agents_examples', 'resource/database/replica_classes',
   'tools/rotate', 'monitor/alerts', 'monitor/ready_monitoring', 'cluster/deaths', 'quorum/disk', 'tools/import', 'tools/quickstart',
   'tools/guides',

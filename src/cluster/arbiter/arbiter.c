@@ -59,6 +59,8 @@ static bool is_arbiter_needed(const struct cluster *c)
 
         if (c->role == ROLE_FOLLOWER)
                 return false;
+        if (c->role == ROLE_LEADER && arbiter_guards_forced_quorum(c))
+                return true;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && peer_is_valid_voter(c, i) && peer_heard_within(c, i, silence) &&
                     !persistence_has_write_error(c, i))
@@ -68,7 +70,7 @@ static bool is_arbiter_needed(const struct cluster *c)
 
 void arbiter_check_if_needed(struct cluster *c)
 {
-        if (arbiter_active_type(c) == CLUSTER_ARBITER_ABSENT)
+        if (arbiter_active_type(c) == CLUSTER_ARBITER_ABSENT && !arbiter_guards_forced_quorum(c))
                 return;
         if (is_arbiter_needed(c))
                 c->arbiter_needed_until = instant_add(c->now, c->timing.dead);
@@ -76,7 +78,7 @@ void arbiter_check_if_needed(struct cluster *c)
                 c->arbiter_granted = INSTANT_LONG_AGO;
                 return;
         }
-        if (arbiter_is_strong(c) || !instant_reached(c->now, c->arbiter_due))
+        if (arbiter_is_consulted(c) || !instant_reached(c->now, c->arbiter_due))
                 return;
         c->arbiter_due = instant_add(c->now, c->timing.retransmit);
         c->output->arbiter_request.type = ARBITER_RENEW;
@@ -130,7 +132,7 @@ static void wait_for_peers_after_isolation(struct cluster *c)
 
 void arbiter_on_reply(struct cluster *c, const struct cluster_event *event)
 {
-        if (arbiter_is_strong(c)) {
+        if (arbiter_is_consulted(c)) {
                 arbiter_strong_on_reply(c, event);
                 return;
         }

@@ -14,7 +14,7 @@ const char *arbiter_request_type_name(enum arbiter_request_type ask)
 
 span arbiter_failure_timeout(const struct cluster *c)
 {
-        return arbiter_is_strong(c) ? span_max(c->timing.dead, c->settings->arbiter_dead) : c->timing.dead;
+        return arbiter_is_consulted(c) ? span_max(c->timing.dead, c->settings->arbiter_dead) : c->timing.dead;
 }
 
 span arbiter_lease_duration(const struct cluster *c)
@@ -53,7 +53,7 @@ void arbiter_prepare_request(struct cluster *c)
         struct arbiter_request *q = &c->output->arbiter_request;
         const struct document *d = &c->state.document;
 
-        if (!arbiter_is_strong(c) || c->left || persistence_must_withhold_term(c))
+        if (!arbiter_is_consulted(c) || c->left || persistence_must_withhold_term(c))
                 return;
         enum arbiter_request_type ask = choose_request_type(c);
         if (ask == ARBITER_PROBE && instant_reached(c->now, c->arbiter_needed_until))

@@ -73,6 +73,8 @@ void election_raise_term(struct cluster *c, uint32_t term)
         if (c->role != ROLE_FOLLOWER)
                 election_step_down(c, "another node has started a new leader election");
         assert(term > c->state.term); /* rule 4 */
+        if (term - c->state.term >= FORCED_TERM_INCREMENT)
+                forced_quorum_end_assignments(c);
         c->state.term = term;
         c->state.voted_for = NODE_NONE;
         c->leader = NODE_NONE;

@@ -492,6 +492,12 @@ void fencing_on_result(struct cluster *c, const struct cluster_event *event)
                     text, cluster_node_name(c, event->node));
 }
 
+void fencing_record_node_off(struct cluster *c, uint8_t node)
+{
+        c->peer[node].fencing.off_at = c->now;
+        document_edit(c)->member[node].fenced = boot_count_for_fence_record(c, node);
+}
+
 enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *o)
 {
         struct peer_fencing_state *f;
@@ -502,8 +508,7 @@ enum command_error fencing_apply_command(struct cluster *c, const struct cluster
         if (o->type == COMMAND_CONFIRM_OFF) {
                 if (peer_is_online(c, o->node))
                         return COMMAND_ERR_NODE_ALIVE;
-                f->off_at = c->now;
-                document_edit(c)->member[o->node].fenced = boot_count_for_fence_record(c, o->node);
+                fencing_record_node_off(c, o->node);
                 cluster_log(
                         c, EVENT_FENCE, CODE_CONFIRMED_OFF, cluster_node_name(c, o->node),
                         "an operator confirmed that the node is off; its groups can now start on other nodes");

@@ -27,6 +27,8 @@ static uint8_t common_feature_level(const struct cluster *c)
 {
         uint8_t level = cluster_supported_feature_level(c);
 
+        if (forced_quorum_absent_nodes(c))
+                return 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (!is_voter(c, i))
                         continue;

@@ -322,7 +322,7 @@ static bool advance_voter_change(struct cluster *c)
         why = find_config_change_blocker(c, voters & file, &node);
         coming = nodes_ready_to_vote(c, coming);
         uint64_t after = (voters & ~gone) | coming;
-        if (!why && __builtin_popcountll(after) < 2) {
+        if (!why && gone && __builtin_popcountll(after) < 2) {
                 why = "would be the only voting member left, and at least two are required";
                 node = c->settings->self;
         }

@@ -181,18 +181,25 @@ static bool must_withhold_replicated_state(const struct cluster *c, uint8_t to)
         return false;
 }
 
-static void attach_replicated_state(struct cluster *c, instant now, uint8_t to, struct message *m)
+static bool is_replicated_state_due(const struct cluster *c, instant now, uint8_t to)
 {
-        struct peer *p = &c->peer[to];
+        const struct peer *p = &c->peer[to];
         bool led = c->leader != NODE_NONE && span_between(c->leader_heard, now).us < c->timing.election.us;
         bool candidate = p->status.term >= c->state.term && !led;
 
         if (c->role != ROLE_LEADER && !candidate)
-                return;
+                return false;
         if (!peer_heard_within(c, to, c->timing.dead) || c->state.document.version.n == 0 ||
             version_compare(p->status.newest, c->state.document.version) >= 0)
-                return;
-        if (instant_before(now, p->document_due) || must_withhold_replicated_state(c, to))
+                return false;
+        return instant_reached(now, p->document_due) && !must_withhold_replicated_state(c, to);
+}
+
+static void attach_replicated_state(struct cluster *c, instant now, uint8_t to, struct message *m)
+{
+        struct peer *p = &c->peer[to];
+
+        if (!is_replicated_state_due(c, now, to) && !forced_quorum_must_send_state(c, to, now))
                 return;
         m->has_document = true;
         document_copy(&m->document, &c->state.document);

@@ -76,6 +76,16 @@ bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong)
         return true;
 }
 
+bool voters_could_have_quorum(const struct cluster *c, uint64_t nodes, bool arbiter)
+{
+        struct voter_sets v = voters_current_sets(c);
+
+        for (uint8_t i = 0; i < v.count; i++)
+                if (count_missing_votes(c, v.set[i], nodes, false) > (arbiter && has_arbiter(c, v.set[i])))
+                        return false;
+        return true;
+}
+
 bool voters_have_weak_arbiter_quorum(const struct cluster *c, uint64_t nodes, span silence)
 {
         struct voter_sets v = voters_current_sets(c);

@@ -266,8 +266,11 @@ static void check_owner_for_failure(struct cluster *c, uint8_t g, const struct a
         struct group_report h = cluster_group_report(c, a->owner, g);
         bool failed_on_owner = a->failed & 1ULL << a->owner;
 
-        if (h.state == OWNERSHIP_STARTED && epoch_equal(h.epoch, a->epoch))
+        if (h.state == OWNERSHIP_STARTED && epoch_equal(h.epoch, a->epoch)) {
                 c->tracking[g].refusals = 0;
+                if (a->files_in_doubt)
+                        edit_group_assignment(c, g)->files_in_doubt = false;
+        }
         if (h.state == OWNERSHIP_FAILED && epoch_equal(h.epoch, a->epoch) && !failed_on_owner)
                 failure_policy_apply(c, g, a->owner);
         if (!failed_on_owner && failure_policy_fences_failed_stop(c, g, a->owner))

@@ -238,6 +238,18 @@ static struct mirror_verdict judge_forked_node(const struct mirror_facts *f)
         return verdict(invited ? MIRROR_READY : MIRROR_DIVERGED, -1);
 }
 
+/* After a forced quorum, only the other copies can tell what this node has missed (M36). */
+static struct mirror_verdict judge_after_forced_quorum(const struct mirror_facts *f)
+{
+        for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++) {
+                if (!has_reported(p) || p->report.content != MIRROR_CONTENT_COPY)
+                        return verdict(MIRROR_MAY_BE_OUTDATED, -1);
+                if (knows_later_timeline(p, &f->copy))
+                        return verdict(MIRROR_PEER_IS_NEWER, p->node);
+        }
+        return verdict(f->peer_count ? MIRROR_READY : MIRROR_MAY_BE_OUTDATED, -1);
+}
+
 static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_facts *f)
 {
         const struct mirror_copy *c = &f->copy;
@@ -250,6 +262,8 @@ static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_
                 return verdict(MIRROR_READY, -1);
         if (c->fork_timeline)
                 return judge_forked_node(f);
+        if (f->in_doubt && judge_after_forced_quorum(f).obstacle != MIRROR_READY)
+                return judge_after_forced_quorum(f);
         if (mirror_placement_lacks_final_changes(f) && f->stopped_node != f->self &&
             !(f->stopped_node == m->owner && has_remote_owner(m, f)))
                 return verdict(MIRROR_STOPPED_NODE_IS_AHEAD, f->stopped_node);

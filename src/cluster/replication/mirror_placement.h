@@ -90,6 +90,7 @@ struct mirror_facts {
         int self;
         span loss, start_wait; /* the settings */
         bool weak_arbiter;     /* another node might have run the group without this node's knowledge */
+        bool in_doubt;         /* the group has not run since an operator forced the quorum (M36) */
         enum mirror_duty duty;
         struct epoch served; /* the epoch in which this node last served */
         struct mirror_copy copy;

@@ -130,6 +130,10 @@ static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t
                 append_formatted(text, size, "the group has never been started; waiting for ");
                 append_nodes(c, unreachable, text, size);
                 append_formatted(text, size, " to report any existing data");
+                if (with) {
+                        append_formatted(text, size, "; to start without that data, run ");
+                        append_accept_loss_command(c, g, (uint8_t)__builtin_ctzll(with), text, size);
+                }
                 return CODE_WAITING_FOR_DATA_REPORT;
         }
         append_formatted(text, size, "existing data was found on ");
@@ -181,7 +185,7 @@ bool replication_explain_if_blocked(const struct cluster *c, uint8_t g, const st
                 ret_reason->code = CODE_UPGRADE_REQUIRED;
                 append_formatted(text, size,
                                  "waiting until all nodes are upgraded to a release that supports replicated "
-                                 "data");
+                                 "data, and have been online together; start or upgrade the other nodes");
                 return true;
         }
         if (a->sync_set == 0 && a->serial) {

@@ -135,6 +135,11 @@ static void explain_online(const struct cluster *c, uint8_t node, instant now, s
                 set_reason(
                         r, CODE_STATE_INVALID,
                         "the node cannot vote, because its state file is missing or invalid; in an existing cluster, haven repairs this automatically; in a new cluster, run 'haven init' and restart havend");
+        else if (!self && p->status.members != cluster_membership_digest(c) &&
+                 p->status.config == c->settings->config)
+                set_reason(
+                        r, CODE_MEMBERS_DIFFER,
+                        "ignored, because 'haven init' has created a new cluster state on that node or on this one; see 'haven health'");
         else if (!self && p->status.members != cluster_membership_digest(c))
                 set_reason(
                         r, CODE_MEMBERS_DIFFER,
@@ -228,9 +233,10 @@ static bool explain_stopped(const struct cluster *c, uint8_t g, const struct ass
                 set_reason(r, CODE_STOPPED_BY_OPERATOR, "stopped by an operator; 'haven start %s' starts it",
                            c->settings->group[g].name);
         else if (stopped_dependency_name(c, g)[0])
-                set_reason(r, CODE_DEPENDENCY_STOPPED,
-                           "stopped because it depends on %s, which an operator has stopped",
-                           stopped_dependency_name(c, g));
+                set_reason(
+                        r, CODE_DEPENDENCY_STOPPED,
+                        "stopped because it depends on %s, which an operator has stopped; 'haven start %s' starts both",
+                        stopped_dependency_name(c, g), stopped_dependency_name(c, g));
         else
                 return false;
         return true;
@@ -282,6 +288,27 @@ static bool explain_address_conflict(const struct cluster *c, uint8_t g, struct 
         return true;
 }
 
+/* Explains that the group's online nodes are all in standby. Returns false if that is not the case. */
+static bool explain_standby(const struct cluster *c, uint8_t g, struct state_reason *r)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+        const char *node = NULL;
+
+        for (uint8_t i = 0; i < group->node_count; i++) {
+                enum eligibility e = eligibility_of_node(c, g, group->node[i]);
+                if (e != ELIGIBILITY_STANDBY && e != ELIGIBILITY_OFFLINE)
+                        return false;
+                if (e == ELIGIBILITY_STANDBY && !node)
+                        node = cluster_node_name(c, group->node[i]);
+        }
+        if (node)
+                set_reason(
+                        r, CODE_NO_ELIGIBLE_NODE,
+                        "no node can run it now; see 'haven explain %s'; 'haven online %s' ends the standby of %s",
+                        group->name, node, node);
+        return node != NULL;
+}
+
 static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, const struct assignment *a,
                                             struct state_reason *r)
 {
@@ -300,7 +327,8 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                 else
                         set_reason(
                                 r, CODE_LEAVING_EVERYWHERE,
-                                "the group used to run on all nodes, and %s has not confirmed that it stopped the group; start havend on that node, or remove that node from the cluster",
+                                "the group used to run on all nodes, and %s has not confirmed that it stopped the group; start havend on that node, or, if it is lost, run 'haven apply --remove-node %s' and 'haven confirm-off %s'",
+                                cluster_node_name(c, runner), cluster_node_name(c, runner),
                                 cluster_node_name(c, runner));
                 return GROUP_BLOCKED;
         }
@@ -329,6 +357,8 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                         cluster_node_name(c, (uint8_t)__builtin_ctzll(a->failed)), name);
                 return GROUP_FAILED;
         }
+        if (explain_standby(c, g, r))
+                return GROUP_STOPPED;
         if (cluster_is_retrying_group(c, g)) {
                 set_reason(
                         r, CODE_MARKED_FAILED,

@@ -78,6 +78,7 @@ struct quorum_status cluster_quorum_status(const struct cluster *c, instant now)
                                   .arbiter_outdated = arbiter_is_strong(c) && c->arbiter.state_outdated};
 
         count_available_node_votes(c, set, now, &s);
+        s.unlisted_voters = (uint8_t)__builtin_popcountll(set & c->settings->vacant);
         uint8_t third = arbiter_is_strong(c) ? s.arbiter_present : is_weak_arbiter_vote_expected(c, now);
         s.votes += third;
         s.lease_votes += third;
@@ -139,6 +140,10 @@ void quorum_status_text(const struct quorum_status *s, char *text, size_t size)
         size_t n = describe_fault_tolerance(s, text, size);
 
         n += text_format(text + n, size - n, "%s", arbiter_problem_text(s));
+        if (s->unlisted_voters && quorum_status_code(s) == CODE_NO_QUORUM)
+                n += text_format(text + n, size - n,
+                                 "; nodes that were removed from the configuration still have %u vote%s",
+                                 s->unlisted_voters, s->unlisted_voters == 1 ? "" : "s");
         if (s->unwritable_node)
                 text_format(text + n, size - n, "; %s cannot write its state: %s", s->unwritable_node,
                             cluster_disk_error_text(s->disk_error));

@@ -232,6 +232,15 @@ static int open_transport(struct core *core)
         return error ? HAVEND_EXIT_FAILURE : 0;
 }
 
+static bool are_files_in_doubt(void *user, const char *group)
+{
+        const struct core *core = user;
+        const struct assignment *a =
+                document_find_group_const(cluster_document(core->cluster), text_hash(group));
+
+        return a && a->files_in_doubt;
+}
+
 static bool is_node_offline(void *user, int node)
 {
         const struct core *core = user;
@@ -316,6 +325,7 @@ static int open_modules(struct core *core)
                 .supervisor_fd = core->inherited.liveness_fd,
                 .on_report = core_on_engine_report,
                 .is_offline = is_node_offline,
+                .are_files_in_doubt = are_files_in_doubt,
                 .is_heartbeat_overdue = is_heartbeat_overdue,
                 .last_heard = last_heard,
                 .answers_on_link = answers_on_link,

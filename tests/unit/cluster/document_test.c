@@ -243,6 +243,21 @@ static void a_choice_of_data_has_these_bytes(void **state)
         assert_int_equal(document_decode(bytes, n, &back), -EBADMSG);
 }
 
+static void files_in_doubt_have_these_bytes(void **state)
+{
+        static const uint8_t recorded[] = {11, 0, 8, 0, 0, 0, 5, 0, 0, 1, 2, 12, 0, 0};
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        d.group[1].data_choice = (struct epoch){5, 0x102};
+        d.group[1].files_in_doubt = true;
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        assert_non_null(memmem(bytes, n, recorded, sizeof(recorded)));
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_true(sample_documents_equal(&d, &back));
+}
+
 static void a_detached_node_has_these_bytes(void **state)
 {
         static struct document d, back;
@@ -386,6 +401,7 @@ int main(void)
                 cmocka_unit_test(maintenance_of_a_node_and_of_a_resource_has_these_bytes),
                 cmocka_unit_test(a_migration_has_these_bytes),
                 cmocka_unit_test(a_choice_of_data_has_these_bytes),
+                cmocka_unit_test(files_in_doubt_have_these_bytes),
                 cmocka_unit_test(a_detached_node_has_these_bytes),
                 cmocka_unit_test(more_unknown_than_can_be_kept_is_refused),
                 cmocka_unit_test(changed_bits_never_read_as_the_same),

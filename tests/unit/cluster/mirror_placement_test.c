@@ -118,6 +118,21 @@ static void test_former_primary_waits_only_under_a_weak_arbiter(void **state)
         assert_true(d.verdict.obstacle == MIRROR_READY && d.verdict.alone && d.timeline_floor == 0);
 }
 
+static void test_forced_quorum_needs_the_other_copies(void **state)
+{
+        facts.copy.opened = FIRST;
+        facts.in_doubt = peer->offline = true;
+        assert_int_equal(after(60).verdict.obstacle, MIRROR_MAY_BE_OUTDATED);
+        *peer = (struct mirror_peer){.node = 1, .report.content = MIRROR_CONTENT_EMPTY};
+        assert_int_equal(after(60).verdict.obstacle, MIRROR_MAY_BE_OUTDATED);
+        report_position(peer, TAKEOVER, 2, TAKEOVER);
+        assert_int_equal(after(1).verdict.obstacle, MIRROR_PEER_IS_NEWER);
+        report_position(peer, FIRST, 10, 0);
+        assert_int_equal(after(1).verdict.obstacle, MIRROR_READY);
+        facts.copy.chosen = peer->offline = true;
+        assert_int_equal(after(1).verdict.obstacle, MIRROR_READY);
+}
+
 static void test_takeover_outranks_any_restart(void **state)
 {
         replicate_from_peer();
@@ -199,6 +214,7 @@ int main(void)
                 cmocka_unit_test_setup(test_lag_ends_at_the_last_heartbeat, set_up),
                 cmocka_unit_test_setup(test_lag_ends_when_the_owner_stops_serving, set_up),
                 cmocka_unit_test_setup(test_former_primary_waits_only_under_a_weak_arbiter, set_up),
+                cmocka_unit_test_setup(test_forced_quorum_needs_the_other_copies, set_up),
                 cmocka_unit_test_setup(test_takeover_outranks_any_restart, set_up),
                 cmocka_unit_test_setup(test_random_bits_decide_nothing, set_up),
                 cmocka_unit_test_setup(test_primary_yields_until_it_writes, set_up),

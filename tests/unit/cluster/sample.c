@@ -127,7 +127,7 @@ void sample_largest_document(struct document *ret_document)
                 struct assignment *a = document_add_group(d, (uint32_t)i + 1);
                 a->from = a->move_target = 0;
                 a->admin = GROUP_DISABLED;
-                a->maintenance.on = true;
+                a->maintenance.on = a->files_in_doubt = true;
                 a->migration.epoch.n = a->data_choice.n = 1;
                 a->run_mode = GROUP_CHANGING_TO_SINGLE_OWNER;
                 a->failed = a->sync_set = 1;
@@ -149,7 +149,7 @@ static bool assignments_equal(const struct assignment *a, const struct assignmen
             a->move_target != b->move_target || a->failed != b->failed || a->run_mode != b->run_mode ||
             a->sync_set != b->sync_set || a->serial != b->serial || a->initial_data != b->initial_data ||
             a->unconfirmed_count != b->unconfirmed_count || strcmp(a->lock, b->lock) != 0 ||
-            !epoch_equal(a->data_choice, b->data_choice))
+            !epoch_equal(a->data_choice, b->data_choice) || a->files_in_doubt != b->files_in_doubt)
                 return false;
         if (a->from != NODE_NONE && !epoch_equal(a->from_epoch, b->from_epoch))
                 return false;

@@ -122,6 +122,14 @@ static int find_command_target_node(const struct core *core, const struct reques
         return node;
 }
 
+/* Returns cluster_command.wall_clock_s. A clock that is obviously wrong gives 1. */
+static uint32_t seconds_since_2020(void)
+{
+        int64_t seconds = instant_wall_clock_us() / 1000000 - 1577836800;
+
+        return seconds > 0 && seconds < INT32_MAX ? (uint32_t)seconds : 1;
+}
+
 static bool build_command(struct core *core, const struct request *c, struct cluster_command *o, char *text,
                           size_t size)
 {
@@ -143,6 +151,7 @@ static bool build_command(struct core *core, const struct request *c, struct clu
         o->group = group < 0 ? 0 : core->config->group[group].id;
         o->node = node < 0 ? NODE_NONE : (uint8_t)node;
         o->duration = c->duration;
+        o->wall_clock_s = seconds_since_2020();
         if (group < 0 || !c->resource[0])
                 return true;
         int resource = core_find_resource(core, group, c->resource, text, size);
@@ -402,6 +411,18 @@ static const char *format_standby_response(const struct core *core, char *text, 
         return text;
 }
 
+static const char *format_confirm_off_response(const struct core *core, const struct request *c, char *text,
+                                               size_t size)
+{
+        char remedy[PROBLEM_TEXT_SIZE];
+        size_t n = text_format(text, size, "%s is considered powered off until it sends a heartbeat again",
+                               c->node);
+
+        if (cluster_lost_quorum_remedy(core->cluster, remedy, sizeof(remedy)))
+                text_format(text + n, size - n, "; there is still no quorum: %s", remedy);
+        return text;
+}
+
 static const char *refused_move_text(const struct core *core, const struct request *c, char *text,
                                      size_t size)
 {
@@ -442,6 +463,8 @@ static const char *format_command_response(const struct core *core, const struct
                 return refused_maintenance_text(c, error, text, size);
         if (c->type == REQUEST_STANDBY && error == COMMAND_OK)
                 return format_standby_response(core, text, size);
+        if (c->type == REQUEST_CONFIRM_OFF && error == COMMAND_OK)
+                return format_confirm_off_response(core, c, text, size);
         if (c->type == REQUEST_MOVE && error == COMMAND_ERR_NOT_POSSIBLE)
                 return refused_move_text(core, c, text, size);
         if (c->type == REQUEST_UNLOCK && error == COMMAND_ERR_UNKNOWN_TARGET)

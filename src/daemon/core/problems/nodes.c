@@ -143,7 +143,8 @@ static void raise_node_detached(bool online, const struct problem_sink *to)
 
 /* Raises the problem that an online node has no vote. The reason's text is cut at the semicolon, because the
  * rest is advice and the problem has its own remedy. */
-static void raise_cannot_vote(const struct state_reason *reason, const struct problem_sink *to)
+static void raise_cannot_vote(const struct state_reason *reason, bool config_equal,
+                              const struct problem_sink *to)
 {
         struct problem *p = problem_raise(to, &node_cannot_vote, "%s: %.*s", to->node,
                                           (int)strcspn(reason->text, ";"), reason->text);
@@ -151,7 +152,11 @@ static void raise_cannot_vote(const struct state_reason *reason, const struct pr
         if (reason->code == CODE_STATE_INVALID)
                 problem_set_remedy(
                         p,
-                        "in an existing cluster, bring any offline nodes back, so that haven can repair the node's state file. In a new cluster, run 'haven init' and restart havend");
+                        "haven repairs the state file as soon as the other nodes have a quorum. In a new cluster, run 'haven init' and restart havend");
+        else if (reason->code == CODE_MEMBERS_DIFFER && config_equal)
+                problem_set_remedy(
+                        p,
+                        "on each node on which 'haven init' was run by mistake, stop havend, delete the state directory, and start havend");
         else if (reason->code == CODE_VOTER_REMOVED)
                 problem_set_remedy(
                         p,
@@ -197,7 +202,7 @@ static bool raise_problems_of_node(const struct core *core, int node, const stru
                 problem_raise(&about, &state_unwritable, "%s %s", about.node, reason.text);
         if (reason.code == CODE_STATE_INVALID || reason.code == CODE_MEMBERS_DIFFER ||
             reason.code == CODE_VOTER_REMOVED || reason.code == CODE_VOTE_PENDING)
-                raise_cannot_vote(&reason, &about);
+                raise_cannot_vote(&reason, !cluster_config_differs(core->cluster, (uint8_t)node), &about);
         return true;
 }
 
@@ -241,7 +246,10 @@ static void raise_quorum_problems(const struct core *core, int online, const str
                 if (code != CODE_QUORUM_REDUNDANT && online > 1)
                         set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
         } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {
-                set_quorum_remedy(problem_raise(to, &no_quorum, "%s", text), &s);
+                struct problem *p = problem_raise(to, &no_quorum, "%s", text);
+                if (cluster_lost_quorum_remedy(core->cluster, text, sizeof(text)))
+                        problem_set_remedy(p, "%s", text);
+                set_quorum_remedy(p, &s);
         } else if (cluster_leader(core->cluster) == NODE_NONE) {
                 problem_raise(to, &no_quorum, "no quorum: no cluster leader has been elected%s%s",
                               core->arbiter_text[0] ? "; arbiter: " : "", core->arbiter_text);

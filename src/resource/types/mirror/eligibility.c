@@ -134,6 +134,8 @@ void mirror_decide(struct mirror_resource *m)
                                  .loss = m->r.config.mirror.loss,
                                  .start_wait = m->r.config.mirror.start_wait,
                                  .weak_arbiter = config_risks_split_brain(setup->config),
+                                 .in_doubt = setup->are_files_in_doubt &&
+                                             setup->are_files_in_doubt(setup->user, m->r.group),
                                  .duty = current_duty(m)};
         struct mirror_decision before = m->decision;
 

@@ -40,7 +40,9 @@ static enum cli_status require_confirmation(const struct arguments *a, const cha
                                                                 : cli_fail("canceled; nothing was done");
 }
 
-static enum cli_status send_node_command(const struct command *command, const struct arguments *a)
+/* Sends the command, and copies havend's response to `text`. */
+static enum cli_status send_node_command(const struct command *command, const struct arguments *a, char *text,
+                                         size_t size)
 {
         json_t *answer;
         enum cli_status status = cli_request(a->socket,
@@ -48,9 +50,12 @@ static enum cli_status send_node_command(const struct command *command, const st
                                                        a->positional[0], "text", cli_user_name()),
                                              CLI_COMMAND_TIMEOUT_S, &answer);
 
-        if (status == CLI_OK)
-                json_decref(answer);
-        return status;
+        if (status != CLI_OK)
+                return status;
+        const char *response = json_string_value(json_object_get(answer, "text"));
+        snprintf(text, size, "%s", response ? response : "done");
+        json_decref(answer);
+        return CLI_OK;
 }
 
 /* Requests the cluster status, and copies to `power` the fencing state ("off", "fencing" or "") of the node
@@ -108,28 +113,47 @@ static enum cli_status wait_for_fence_result(const struct arguments *a)
 
 enum cli_status command_fence(const struct command *command, const struct arguments *a)
 {
-        char question[160];
+        char question[160], text[160];
 
         snprintf(question, sizeof(question),
                  "This powers off node %.32s immediately, without stopping its services.", a->positional[0]);
         enum cli_status status = require_confirmation(a, question);
         if (status == CLI_OK)
-                status = send_node_command(command, a);
+                status = send_node_command(command, a, text, sizeof(text));
         return status == CLI_OK ? wait_for_fence_result(a) : status;
+}
+
+static bool lacks_quorum(const struct arguments *a)
+{
+        json_t *answer = cli_request_quietly(a->socket, "status");
+        bool lacks = json_is_false(
+                json_object_get(json_object_get(json_object_get(answer, "view"), "quorum"), "held"));
+
+        json_decref(answer);
+        return lacks;
 }
 
 enum cli_status command_confirm_off(const struct command *command, const struct arguments *a)
 {
-        char question[256];
+        char question[512], text[512];
 
         snprintf(question, sizeof(question),
                  "Are you sure that node %.32s is powered off? If it is still running, starting its "
-                 "groups on another node can corrupt their data.",
-                 a->positional[0]);
+                 "groups on another node can corrupt their data.%s",
+                 a->positional[0],
+                 !a->given[OPTION_YES] && lacks_quorum(a)
+                         ? "\nThis node has no quorum. Once all missing nodes are confirmed to be off, it "
+                           "continues without them. Do not start them again until they can reach this node."
+                         : "");
         enum cli_status status = require_confirmation(a, question);
         if (status == CLI_OK)
-                status = send_node_command(command, a);
-        if (status == CLI_OK)
+                status = send_node_command(command, a, text, sizeof(text));
+        if (status != CLI_OK)
+                return status;
+        /* An earlier release of havend answers only "done". */
+        if (strcmp(text, "done") == 0)
                 printf("%s is considered powered off until it sends a heartbeat again\n", a->positional[0]);
-        return status;
+        else
+                printf("%s\n", text);
+        return CLI_OK;
 }
