@@ -207,6 +207,9 @@ added to one of them remains the primary until the group next moves.
 Only *haven move* _GROUP_ _NODE_ *--accept-loss* promotes such a node. Writes that the replica has not received are lost, and a delayed
 replica first applies everything that it has received. _replicas.md_ has the procedure, also for a cluster without a quorum.
 
+If only a never-promoted PostgreSQL replica, or one in standby, has all acknowledged writes, another replica fetches the missing WAL from it
+and is then promoted without loss. If that WAL has been removed, the replica takes a full copy first. The group is *blocked* meanwhile.
+
 haven always reports the lag of a delayed replica as at least the configured delay. The delay is accurate only if the clocks are
 synchronized. A replica that is new, was rewound or was copied again starts with current data, and reaches its delay only later.
 

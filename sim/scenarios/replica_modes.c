@@ -64,6 +64,7 @@ static void check_manual_promotion(struct scenario_context *s, const char *reaso
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, ALPHA);
         world_cut_replication(s->w, ALPHA, BETA, true);
+        world_cut_replication(s->w, GAMMA, BETA, true); /* beta cannot fetch the writes either */
         scenario_run_for(s, span_s(2));
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(3));
@@ -74,6 +75,7 @@ static void check_manual_promotion(struct scenario_context *s, const char *reaso
         scenario_expect_holder(s, 0, GAMMA);
         scenario_expect_writes(s, span_ms(100));
         world_cut_replication(s->w, ALPHA, BETA, false);
+        world_cut_replication(s->w, GAMMA, BETA, false);
         world_power_on(s->w, ALPHA);
         scenario_run_for(s, span_s(8));
         scenario_expect_holder(s, 0, GAMMA);
@@ -97,6 +99,44 @@ static void test_operator_overrides_never_promote(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
         check_manual_promotion(s, "gamma has all acknowledged writes, but is never promoted automatically");
         scenario_expect_sync_set(s, 7);
+}
+
+static void check_beta_fetches_from_gamma(struct scenario_context *s)
+{
+        world_power_off(s->w, BETA);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_sync_set(s, 5);
+        scenario_expect_writes(s, span_ms(200));
+        world_power_off(s->w, ALPHA);
+        scenario_run_for_fraction_of(s, span_s(1));
+        world_power_on(s->w, BETA);
+        scenario_run_for(s, span_s(8));
+        scenario_expect_holder(s, 0, BETA);
+        scenario_expect_sync_set(s, 6);
+        scenario_expect_writes(s, span_ms(100));
+}
+
+static void test_standby_node_is_a_source(struct scenario_context *s)
+{
+        scenario_issue_command(s, COMMAND_STANDBY, 0, GAMMA, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        check_beta_fetches_from_gamma(s);
+}
+
+/* alpha's havend hangs, and its database keeps acknowledging writes for as long as gamma confirms them. gamma
+ * cannot save the state in which the group has no owner, so its position is not final. */
+static void test_source_must_have_left_the_primary(struct scenario_context *s)
+{
+        world_cut_replication(s->w, ALPHA, BETA, true);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_sync_set(s, 5);
+        world_set_disk_fault(s->w, GAMMA, span_s(4), false);
+        world_kill_core(s->w, ALPHA, span_s(60));
+        scenario_run_for(s, span_s(12));
+        world_set_disk_fault(s->w, GAMMA, SPAN_ZERO, false);
+        scenario_run_for(s, span_s(12));
+        scenario_expect_holder(s, 0, BETA);
+        scenario_expect_writes(s, span_ms(100));
 }
 
 static void test_failover_skips_never_promoted(struct scenario_context *s)
@@ -282,6 +322,15 @@ const struct scenario scenarios_replica_modes[] = {
         {"replicas-synchronous-one-is-promoted",
          "K10: only an operator can promote a replica excluded from failover, even if up to date",
          THREE_NODE_CONFIG(.never_promoted = 4), test_operator_overrides_never_promote},
+        {"replicas-fetch-from-never-promoted",
+         "K14: a replica fetches its missing writes from a never-promoted one",
+         THREE_NODE_CONFIG(.never_promoted = 4), check_beta_fetches_from_gamma},
+        {"replicas-fetch-from-standby", "K14: a replica fetches its missing writes from a node in standby",
+         THREE_NODE_CONFIG(), test_standby_node_is_a_source},
+        {"replicas-fetch-beside-old-primary",
+         "K14: the source's position counts only after it has left the former primary",
+         {.nodes = 5, .replicated = 1, .arbiter = &arbiter_witness, .never_promoted = 4, .asynchronous = 24},
+         test_source_must_have_left_the_primary},
         {"replicas-failover-skips-one",
          "K10: a failover skips a replica that is configured never to be promoted",
          THREE_NODE_CONFIG(.never_promoted = 2), test_failover_skips_never_promoted},

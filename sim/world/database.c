@@ -216,11 +216,31 @@ static bool is_off_or_paused(const struct machine *m)
         return !m->powered || (m->paused && m->supervisor_paused);
 }
 
+static bool is_fetching(const struct sim_database *e)
+{
+        return !e->applied_primary && e->applied.revision && e->applied.source != NODE_NONE;
+}
+
+/* Returns whether the position can be compared with that of another replica (replication rule K14). */
+static bool is_settled(const struct world *w, const struct sim_database *e)
+{
+        if (e->is_primary || e->applied_primary || e->applied.upstream != NODE_NONE || !e->data.exists ||
+            w->now < e->busy_until)
+                return false;
+        if (!is_fetching(e))
+                return true;
+        const struct sim_database *source = &e->all->database[e->applied.source];
+        return !is_off_or_paused(&w->machine[source->node]) &&
+               is_reachable(w, e->all, e->node, source->node) && source->data.exists &&
+               timeline_contains(&e->all->history, source->data.position, e->data.position);
+}
+
+/* `owner` is the primary, or the replica from which this one fetches its missing writes. */
 static void replicate_from_primary(struct world *w, struct sim_database *e, uint8_t owner)
 {
         const struct sim_database *o = &e->all->database[owner];
 
-        if (!o->is_primary || is_off_or_paused(&w->machine[owner]) ||
+        if (!(is_fetching(e) ? o->data.exists : o->is_primary) || is_off_or_paused(&w->machine[owner]) ||
             !is_reachable(w, e->all, e->node, owner) || w->now < e->busy_until)
                 return;
         /* Ignore instructions that are older than those last followed. Returning to an earlier primary would
@@ -343,6 +363,7 @@ static void send_status_report_to_core(struct world *w, const struct machine *m,
                 return;
         r.incarnation = m->incarnation;
         r.replicas.revision = e->applied_incarnation == m->incarnation ? e->applied.revision : 0;
+        r.settled_revision = is_settled(w, e) ? r.replicas.revision : 0;
         r.replicas.awaited = e->awaited;
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 if (i == e->node || !is_replica_responsive(w, e, i))
@@ -352,8 +373,8 @@ static void send_status_report_to_core(struct world *w, const struct machine *m,
                         r.replicas.caught_up |= node_bit(i);
         }
         bool same = was->incarnation == r.incarnation && was->state == r.state &&
-                    was->is_primary == r.is_primary && epoch_equal(was->epoch, r.epoch) &&
-                    reports_equal(&was->replicas, &r.replicas);
+                    was->settled_revision == r.settled_revision && was->is_primary == r.is_primary &&
+                    epoch_equal(was->epoch, r.epoch) && reports_equal(&was->replicas, &r.replicas);
         if (same && w->now - e->report_at < REPORT_INTERVAL_US)
                 return;
         e->report_at = w->now;
@@ -385,6 +406,7 @@ void sim_db_deliver_status_report(struct world *w, const struct sim_event *h)
                               &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
                                                       .group = h->group,
                                                       .replica_state = r.state,
+                                                      .settled_revision = r.settled_revision,
                                                       .position = r.position.offset});
         if (r.is_primary)
                 machine_process_event(w, m,
@@ -411,6 +433,8 @@ void sim_db_on_tick(struct world *w, const struct sim_event *h)
                 simulate_writes(w, e);
         } else if (!e->applied_primary && e->applied.upstream != NODE_NONE && e->applied.revision) {
                 replicate_from_primary(w, e, e->applied.upstream);
+        } else if (is_fetching(e)) {
+                replicate_from_primary(w, e, e->applied.source);
         }
         if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED)
                 e->recorded_position = e->data.position;

@@ -19,6 +19,7 @@ struct database_report {
         enum replica_data_state state;
         struct timeline_position position;
         bool is_primary;
+        uint32_t settled_revision; /* see struct cluster_event */
         struct epoch epoch;
         uint64_t incarnation; /* identifies the haven-core process that is to receive the report */
 };

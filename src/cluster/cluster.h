@@ -235,6 +235,9 @@ struct cluster_event {
         span wait;        /* CLUSTER_EV_WATCHDOG: longest time from the end of a lease to the reset */
         enum replica_data_state replica_state; /* for CLUSTER_EV_REPLICA_STATE */
         uint64_t position; /* CLUSTER_EV_REPLICA_STATE: the replication position; 0 if unknown */
+        /* CLUSTER_EV_REPLICA_STATE: the revision of the instructions under which the replica is settled (struct
+         * replica_report); 0 if it is not. */
+        uint32_t settled_revision;
         struct primary_report primary_report; /* for CLUSTER_EV_PRIMARY_REPORT */
         const char *text;                     /* explanation for operators; may be NULL */
 };
@@ -483,6 +486,9 @@ struct replication_instructions {
         /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
          * group. */
         uint8_t upstream;
+        /* While there is no primary, the replica from which to fetch missing writes, or NODE_NONE (replication
+         * rule K14). */
+        uint8_t source;
         /* These two masks apply to a primary on this node. From its first write on, the primary acknowledges
          * a write only after every node in `wait` has confirmed it (replication rule K4).
          *

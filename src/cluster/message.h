@@ -99,6 +99,10 @@ struct replica_report {
         /* The group's last epoch on this node ended because the database primary exited. The leader does not
          * mark the group as failed for that. */
         bool primary_exited;
+        /* The group has no owner in the sender's committed state, and `position` may be compared (replication
+         * rule K14). A member of the synchronous set has stopped replicating and is at its final position. Any
+         * other node is replicating from a member. */
+        bool settled;
         /* The node that owns the group under `epoch` requests that the nodes in `requested` become the
          * synchronous set. It repeats the request until the set is committed, or until a request with a
          * higher `serial` replaces it. */

@@ -51,6 +51,7 @@ lab_files = [
   'cluster/locks', 'cluster/lock_cgroups', 'tools/forms', 'cluster/groups', 'cluster/group_policies', 'cluster/migration',
   'resource/libvirt', 'cluster/maintenance', 'cluster/many', 'tools/applications', 'resource/database/database_operations',
   'resource/database/database_upgrade', 'resource/database/database_kept_data',
+  'resource/database/postgresql_fetch',
   'resource/database/database_guides', 'resource/database/database_frozen', 'resource/database/postgresql_history', 'net/bgp', 'net/serial',
   'monitor/udp_kinds', 'cluster/pace', 'cluster/reload', 'resource/resource_safety', 'cluster/shutdown', 'cluster/detach', 'cluster/freeze',
   'cluster/restart_cost', 'resource/nfsv3', 'cluster/not_yet', 'resource/director/realserver', 'resource/director/ready_directors',

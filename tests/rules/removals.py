@@ -25,6 +25,7 @@ U = "src/cluster/groups/unconfigured.c"
 X = "src/cluster/arbiter/fence_arbiter.c"
 K = "src/cluster/replication/replication.c"
 KG = "src/cluster/replication/sync_set.c"
+KF = "src/cluster/replication/fetch.c"
 KE = "sim/world/database.c"
 LO = "src/cluster/groups/lock.c"
 MP = "src/cluster/replication/mirror_placement.c"
@@ -467,6 +468,8 @@ REMOVALS = [
      "if (k->handover.successor && k->handover.successor != node_bit(node))", "if (false)", "handover-move"),
     ("a primary in standby stops before the handover", "K13", G,
      "        handover_adjust_placement(c, &q, placement);\n", "", "handover-standby-of-both"),
+    ("a replica joins before it has fetched all writes", "K14", KF,
+     ".position >= end", ".position + 100000 >= end", "replicas-fetch-from-never-promoted"),
     ("what the havend before gave to a program is free at once", 36, LO,
      "        return instant_before(c->now, instant_add(c->started, c->timing.dead_with_drift));",
      "        return false;", "lock-outlives-the-core-not-havend"),

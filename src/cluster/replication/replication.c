@@ -7,6 +7,7 @@
  * committed. A primary that is cut off from the cluster therefore never acknowledges a write that its
  * successor lacks. */
 #include "cluster/cluster_internal.h"
+#include "cluster/replication/fetch.h"
 
 #include <assert.h>
 
@@ -359,7 +360,7 @@ static struct replication_instructions build_replication_instructions(const stru
 {
         const struct group_replication *k = &c->replication[g];
         const struct assignment *a = committed_assignment(c, g);
-        struct replication_instructions s = {.upstream = NODE_NONE, .stale = true};
+        struct replication_instructions s = {.upstream = NODE_NONE, .source = NODE_NONE, .stale = true};
 
         if (a && replication_is_supported(c)) {
                 bool ours = is_self(c, a->owner), in = a->sync_set & node_bit(c->settings->self);
@@ -373,6 +374,8 @@ static struct replication_instructions build_replication_instructions(const stru
                 s.upstream = choose_upstream_node(c, g, a);
                 s.data_choice = a->data_choice;
                 s.stale = !knows_last_data_choice(c, g, a);
+                s.source = s.upstream == NODE_NONE && !holds_group(c, g) ? replication_choose_source(c, g, a)
+                                                                         : NODE_NONE;
         }
         s.strict = c->settings->group[g].strict;
         s.asynchronous = c->settings->group[g].asynchronous & ~s.sync_set;
@@ -391,8 +394,8 @@ static bool instructions_equal(const struct replication_instructions *a,
 {
         return a->sync_set == b->sync_set && epoch_equal(a->epoch, b->epoch) && a->serial == b->serial &&
                a->may_mark == b->may_mark && a->initial_data == b->initial_data &&
-               a->upstream == b->upstream && a->wait == b->wait && a->may_join == b->may_join &&
-               a->strict == b->strict && a->asynchronous == b->asynchronous &&
+               a->upstream == b->upstream && a->source == b->source && a->wait == b->wait &&
+               a->may_join == b->may_join && a->strict == b->strict && a->asynchronous == b->asynchronous &&
                epoch_equal(a->data_choice, b->data_choice) && a->stale == b->stale;
 }
 
@@ -448,7 +451,8 @@ void replication_handle_event(struct cluster *c, const struct cluster_event *eve
                 on_primary_report(c, event);
                 return;
         }
-        c->changed |= k->state != event->replica_state;
+        c->changed |= k->state != event->replica_state || k->settled_revision != event->settled_revision;
+        k->settled_revision = event->settled_revision;
         k->state = event->replica_state;
         k->position = event->position;
 }
@@ -461,6 +465,7 @@ struct replica_report replication_build_report(const struct cluster *c, uint8_t 
         struct replica_report s = {.group = c->settings->group[g].id,
                                    .state = k->state,
                                    .position = k->position,
+                                   .settled = replication_is_settled(c, g),
                                    .primary_exited = c->ownership[g].primary_exited};
 
         if (holds_group(c, g)) {

@@ -1,6 +1,7 @@
 /* Status messages about replicated data: which nodes a group waits for, what a failover would lose, and the
  * command that accepts the loss. */
 #include "cluster/cluster_internal.h"
+#include "cluster/replication/fetch.h"
 
 #include "cluster/append.h"
 
@@ -195,6 +196,20 @@ bool replication_explain_if_blocked(const struct cluster *c, uint8_t g, const st
         }
         if (a->sync_set == 0) {
                 ret_reason->code = explain_no_initial_data(c, g, text, size);
+                return true;
+        }
+        uint8_t replica, source;
+        if (replication_find_fetch(c, g, a, &replica, &source)) {
+                ret_reason->code = CODE_WAITING_FOR_LATEST_DATA;
+                append_formatted(text, size, "waiting for %s to fetch the latest writes from %s",
+                                 cluster_node_name(c, replica), cluster_node_name(c, source));
+                if (eligibility_of_node(c, g, source) == ELIGIBILITY_NEVER_PROMOTED) {
+                        append_formatted(
+                                text, size,
+                                "; %s has all acknowledged writes, but is never promoted automatically. To promote it anyway, run ",
+                                cluster_node_name(c, source));
+                        append_accept_loss_command(c, g, source, text, size);
+                }
                 return true;
         }
         for (uint64_t left = a->sync_set; left; left &= left - 1) {

@@ -1,6 +1,7 @@
 /* The leader's part in groups with replicated data: it records the synchronous set, which determines the
  * nodes that may take over the group (docs/internals/rules.md, K1 to K11). */
 #include "cluster/cluster_internal.h"
+#include "cluster/replication/fetch.h"
 
 /* how long other nodes are preferred after the primary has exited */
 #define AVOID_NODE_AFTER_PRIMARY_EXIT span_s(30)
@@ -163,6 +164,23 @@ static void choose_initial_data(struct cluster *c, uint8_t g, const struct assig
                 choose_authoritative_copy(c, g, node, with ? INITIAL_DATA_CHOSEN : INITIAL_DATA_EMPTY);
 }
 
+static void change_sync_set(struct cluster *c, uint8_t g, uint64_t set, uint32_t serial)
+{
+        struct assignment *a = edit_assignment(c, g);
+        uint64_t gone = a->sync_set & ~set, new = set & ~a->sync_set;
+
+        a->sync_set = set;
+        a->serial = serial;
+        for (; gone; gone &= gone - 1)
+                cluster_log(
+                        c, EVENT_REPLICATION, CODE_REPLICA_OUT_OF_SYNC, c->settings->group[g].name,
+                        "the copy on %s is no longer in sync and cannot be promoted to primary until it has caught up",
+                        cluster_node_name(c, (uint8_t)__builtin_ctzll(gone)));
+        for (; new; new &= new - 1)
+                cluster_log(c, EVENT_REPLICATION, CODE_REPLICA_IN_SYNC, c->settings->group[g].name,
+                            "the copy on %s is in sync", cluster_node_name(c, (uint8_t)__builtin_ctzll(new)));
+}
+
 /* Applies the owner's request to change the synchronous set. Only the owner may make a request, only for its
  * current epoch, and each request is applied once (replication rules K2 and K6). */
 static void apply_sync_set_request(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -172,18 +190,7 @@ static void apply_sync_set_request(struct cluster *c, uint8_t g, const struct as
         if (!epoch_equal(report.epoch, a->epoch) || report.serial <= a->serial ||
             !(report.requested & node_bit(a->owner)))
                 return;
-        uint64_t gone = a->sync_set & ~report.requested, new = report.requested & ~a->sync_set;
-        struct assignment *now = edit_assignment(c, g);
-        now->sync_set = report.requested;
-        now->serial = report.serial;
-        for (; gone; gone &= gone - 1)
-                cluster_log(
-                        c, EVENT_REPLICATION, CODE_REPLICA_OUT_OF_SYNC, c->settings->group[g].name,
-                        "the copy on %s is no longer in sync and cannot be promoted to primary until it has caught up",
-                        cluster_node_name(c, (uint8_t)__builtin_ctzll(gone)));
-        for (; new; new &= new - 1)
-                cluster_log(c, EVENT_REPLICATION, CODE_REPLICA_IN_SYNC, c->settings->group[g].name,
-                            "the copy on %s is in sync", cluster_node_name(c, (uint8_t)__builtin_ctzll(new)));
+        change_sync_set(c, g, report.requested, report.serial);
 }
 
 /* Clears the synchronous sets, because this new leader's replicated state may be outdated (replication rule
@@ -229,6 +236,9 @@ void replication_update_as_leader(struct cluster *c)
                         choose_initial_data(c, g, a);
                 if (a->owner != NODE_NONE && peer_is_online(c, a->owner))
                         apply_sync_set_request(c, g, a);
+                uint64_t completed = replication_complete_sync_set(c, g, a);
+                if (completed)
+                        change_sync_set(c, g, completed, a->serial + 1);
                 if (a->initial_data != INITIAL_DATA_MARKED && is_data_initialized(c, g, a))
                         edit_assignment(c, g)->initial_data = INITIAL_DATA_MARKED;
         }

@@ -416,10 +416,18 @@ static bool must_abandon_promotion(const struct data_context *d, const struct da
         return before->restarting ? d->inspection.pid == 0 : d->inspection.pid != before->pid;
 }
 
+static bool can_fetch_from_replica(const struct data_context *d)
+{
+        return d->engine->operations != NULL && d->engine->operations->is_settled != NULL &&
+               d->desired.goal == DATA_GOAL_REPLICA;
+}
+
 static void inspect_server(struct data_context *d)
 {
         const struct data_inspection before = d->inspection;
 
+        if (d->desired.source != 0 && can_fetch_from_replica(d))
+                d->desired.owner = (uint8_t)__builtin_ctzll(d->desired.source);
         d->previous = d->observed;
         memset(&d->observed, 0, sizeof(d->observed));
         memcpy(d->observed.text, d->previous.text, sizeof(d->observed.text));
@@ -431,6 +439,7 @@ static void inspect_server(struct data_context *d)
         data_hang_detect(d);
         data_catch_up_check_replica(d);
         update_lag(d);
+        d->observed.settled = can_fetch_from_replica(d) && d->engine->operations->is_settled(d);
 }
 
 uint32_t data_run_iteration(struct data_context *d)

@@ -26,6 +26,9 @@ struct data_operations {
         /* Returns the server's process ID, or 0 if it is not running. */
         pid_t (*get_server_pid)(struct data_context *d);
         enum data_replay_state (*get_replay_state)(struct data_context *d);
+        /* Returns the value of d->observed.settled, and updates d->observed.position to go with it. NULL if the
+         * engine's replicas cannot replicate from each other. */
+        bool (*is_settled)(struct data_context *d);
         /* Pause and resume replay. Each is called repeatedly until get_replay_state() shows its effect.
          * DATA_STEP_FAILED ends the operation. */
         enum data_step_result (*pause)(struct data_context *d);

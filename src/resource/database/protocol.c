@@ -154,6 +154,7 @@ size_t data_desired_state_encode(const struct data_settings *s, const struct dat
         json_object_set_new(json, "hung", epoch_to_json(want->hung));
         json_object_set_new(json, "choice", epoch_to_json(want->choice));
         json_object_set_new(json, "stale", json_boolean(want->stale));
+        json_object_set_new(json, "source", node_mask_to_json(s, want->source));
         return json_encode_and_release(json, text, size);
 }
 
@@ -225,6 +226,7 @@ size_t data_observed_state_encode(const struct data_settings *s, const struct da
         json_object_set_new(json, "behind", json_boolean(is->behind));
         json_object_set_new(json, "awaits_slots", json_boolean(is->awaits_slots));
         json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
+        json_object_set_new(json, "settled", json_boolean(is->settled));
         return json_encode_and_release(json, text, size);
 }
 
@@ -445,6 +447,7 @@ static void read_desired_state(struct decoder *r, struct data_desired_state *w)
         w->switchover = read_epoch(r, "switchover");
         w->hung = read_epoch(r, "hung");
         w->choice = read_epoch(r, "choice");
+        w->source = read_node_mask(r, "source", false);
         w->stale = json_is_true(get_field(r, "stale"));
         read_string(r, "document", w->document, sizeof(w->document));
         if (!text_is_sanitized(w->document))
@@ -535,6 +538,7 @@ static void read_observed_state(struct decoder *r, struct data_observed_state *i
         text_sanitize(is->probe_error);
         is->awaits_slots = json_is_true(get_field(r, "awaits_slots"));
         is->caught_up = read_epoch(r, "caught_up");
+        is->settled = json_is_true(get_field(r, "settled"));
         read_replica_progress(r, is);
         read_warnings(r, is);
 }

@@ -20,7 +20,7 @@
  *                "committed": true, "mark": true, "begin": "kept"|"empty"|"chosen", "alone": false,
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
- *                "choice": "5.64"|null, "stale": false}
+ *                "choice": "5.64"|null, "stale": false, "source": ["gamma"]}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
@@ -170,6 +170,9 @@ struct data_desired_state {
          * current cluster state, so there may be a later choice (keep_data.h). */
         struct epoch choice;
         bool stale;
+        /* While there is no primary, the replica from which to fetch missing writes (replication rule K14). Has
+         * at most one node. If the engine can do that, haven-data also sets `owner` to that node. */
+        uint64_t source;
 };
 
 enum data_role {
@@ -267,6 +270,9 @@ struct data_observed_state {
         /* The epoch of the announced switchover (desired.switchover), once this replica has caught up and is
          * ready for it. */
         struct epoch caught_up;
+        /* There is no primary, and `position` can be compared with that of another settled replica. The server
+         * either replicates from desired.source, or receives nothing and has applied all that it has. */
+        bool settled;
         struct data_replica_progress replica[DATA_NODES_MAX];
         /* Message for each warning; "" if it does not apply. */
         char warning[DATA_WARNING_COUNT][DATA_WARNING_SIZE];

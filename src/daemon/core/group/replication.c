@@ -98,11 +98,13 @@ void core_replication_on_report(struct core *core, int group)
 
         if (!v || !v->has_report)
                 return;
-        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
-                                                          .group = (uint8_t)group,
-                                                          .replica_state = states[v->status.data],
-                                                          .position = v->status.position,
-                                                          .text = v->status.text});
+        core_dispatch_event(core,
+                            &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
+                                                    .group = (uint8_t)group,
+                                                    .replica_state = states[v->status.data],
+                                                    .position = v->status.position,
+                                                    .settled_revision = v->status.settled ? v->revision : 0,
+                                                    .text = v->status.text});
         core_health_set_disk_full(core, group, v->status.full);
         core_update_read_sources(core);
         /* Report the state of the replicas whenever the local database server has been given an epoch. That

@@ -3,10 +3,15 @@
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/config/settings.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
+#include "resource/database/postgresql/replication/history_check.h"
 
 #include "base/text.h"
 
 #include <string.h>
+
+/* The processes of a server do not notice a new primary_conninfo at the same moment, so a position counts as
+ * final only after it has been unchanged for this long. */
+#define FINAL_POSITION_MS 500
 
 static pid_t get_server_pid(struct data_context *d)
 {
@@ -37,6 +42,44 @@ static enum data_replay_state get_replay_state(struct data_context *d)
                                strcmp(pg->state.sender_host, d->settings.node[d->desired.owner].address) == 0
                        ? DATA_REPLAY_RUNNING
                        : DATA_REPLAY_OTHER;
+}
+
+static bool has_stopped_receiving(struct data_context *d)
+{
+        const struct pg_engine *pg = pg_get_engine(d);
+
+        if (d->desired.owner != DATA_NO_NODE || pg->state.conninfo[0] != '\0' || pg->state.streaming)
+                return false;
+        PGresult *r =
+                pg_query(pg->conn, DATA_TIMEOUT_MS,
+                         "select from pg_stat_activity where backend_type = 'walreceiver'", 0, NULL, NULL);
+        bool stopped = r != NULL && PQntuples(r) == 0;
+
+        PQclear(r);
+        return stopped && pg_is_local_wal_replayed(d);
+}
+
+static bool is_settled(struct data_context *d)
+{
+        static uint64_t position, since;
+        const struct pg_engine *pg = pg_get_engine(d);
+        bool settled = pg->state.responsive && pg->state.in_recovery && pg->state.managed;
+
+        if (d->desired.source != 0) {
+                since = 0;
+                settled = settled && get_replay_state(d) == DATA_REPLAY_RUNNING && pg_may_replicate(d) &&
+                          !pg_history_needs_check(d) && !pg->needs_clone && !pg->diverged &&
+                          !d->persistent.restored;
+        } else {
+                settled = settled && has_stopped_receiving(d);
+                since = !settled ? 0 : since == 0 || position != pg->state.replayed ? data_now_ms() : since;
+                position = pg->state.replayed;
+                settled = settled && data_now_ms() >= since + FINAL_POSITION_MS;
+        }
+        /* The received WAL can end inside a record, which no commit has waited for. */
+        if (settled)
+                d->observed.position = pg->state.replayed;
+        return settled;
 }
 
 static enum data_step_result pause_replay(struct data_context *d)
@@ -109,6 +152,7 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
 
 const struct data_operations pg_operations = {.get_server_pid = get_server_pid,
                                               .get_replay_state = get_replay_state,
+                                              .is_settled = is_settled,
                                               .pause = pause_replay,
                                               .resume = resume_replay,
                                               .check_restart = check_restart,

@@ -210,6 +210,7 @@ static struct data_desired_state build_desired_state(const struct database_resou
                                        .lost = may_abort_pending_writes(c),
                                        .switchover = c->switchover.epoch,
                                        .hung = c->hung_epoch,
+                                       .source = k->source == NODE_NONE ? 0 : UINT64_C(1) << k->source,
                                        .choice = k->data_choice,
                                        .stale = k->stale,
                                        .begin = convert_bootstrap_mode(k->initial_data)};
@@ -234,7 +235,7 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                a->begin == b->begin && a->alone == b->alone && a->lost == b->lost &&
                epoch_equal(a->switchover, b->switchover) && epoch_equal(a->hung, b->hung) &&
                a->strict == b->strict && a->asynchronous == b->asynchronous && a->delay == b->delay &&
-               epoch_equal(a->choice, b->choice) && a->stale == b->stale &&
+               epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
                strcmp(a->document, b->document) == 0;
 }
 
@@ -271,7 +272,10 @@ static void send_desired_state(struct database_resource *c)
 {
         struct data_desired_state want = build_desired_state(c);
 
-        if (!c->helper || (c->command_count && is_same_desired_state(&want, &c->desired)))
+        /* A report counts as settled only if it answers the current revision (replication rule K14). */
+        if (!c->helper || (c->command_count && is_same_desired_state(&want, &c->desired) &&
+                           (want.owner != DATA_NO_NODE ||
+                            revision_from_command_id(c, c->desired.order) == c->instructions.revision)))
                 return;
         want.order = next_command_id(c);
         if (!c->command_count || !is_same_goal(&want, &c->desired))

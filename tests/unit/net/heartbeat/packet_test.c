@@ -139,6 +139,12 @@ static void copies_are_passed_over_by_who_does_not_know_them(void **state)
         size_t before_n = sample_golden(GOLDEN "/body-1.hex", golden, sizeof(golden));
         assert_int_equal(before_n + 3 + 33 + 13, n);
         assert_memory_equal(body, golden, before_n);
+        assert_false(back.replica[0].settled);
+        body[before_n + 3 + 4] |= 0x20; /* a flag that earlier releases ignore */
+        assert_refused(packet_decode(body, (size_t)n, &back), PACKET_ACCEPTED);
+        assert_true(back.replica[0].settled);
+        assert_int_equal(packet_encode(&back, golden, sizeof(golden)), n);
+        assert_memory_equal(body, golden, (size_t)n);
         body[before_n + 3 + 4] = (uint8_t)REPLICA_DATA_STATE_COUNT;
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }

@@ -19,6 +19,7 @@ static struct replication_instructions wish = {.revision = 5,
                                                .serial = 1,
                                                .may_mark = true,
                                                .upstream = NODE_NONE,
+                                               .source = NODE_NONE,
                                                .wait = 0};
 
 static void add_database(struct stage *s)
@@ -239,7 +240,7 @@ static void one_from_before_serves_until_the_group_has_an_owner(void **state)
 {
         static struct stage s;
         static struct config_node node[2];
-        struct replication_instructions none = {.revision = 5, .upstream = NODE_NONE},
+        struct replication_instructions none = {.revision = 5, .upstream = NODE_NONE, .source = NODE_NONE},
                                         owned = {.revision = 6, .upstream = 1};
 
         open_stage(&s);

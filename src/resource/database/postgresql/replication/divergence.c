@@ -206,6 +206,25 @@ static bool has_checkpointed_timeline(struct data_context *d, uint32_t timeline)
         return written;
 }
 
+/* Returns true if pg_rewind can use the replica d->desired.owner, which is on `timeline`. PostgreSQL 13
+ * requires a primary. 14 and 15 take the timeline from the source's last restartpoint. */
+static bool can_rewind_from_replica(struct data_context *d, uint32_t timeline)
+{
+        int version = pg_get_engine(d)->install.version;
+        char why[DATA_TEXT_SIZE];
+
+        if (version < 14 || version > 15)
+                return version > 15;
+        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "select timeline_id from pg_control_checkpoint()", 0,
+                               NULL, NULL);
+        bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
+
+        PQclear(r);
+        PQfinish(conn);
+        return written;
+}
+
 /* Reads the system identifier and the WAL segment size of the local server. Returns false if it does not
  * respond. */
 static bool query_local_system_info(struct data_context *d, uint64_t *ret_system, uint64_t *ret_segment_size)
@@ -465,10 +484,14 @@ static enum pg_compare_result check_divergence(struct data_context *d)
                 uint32_t theirs = (uint32_t)pg_get_number(r, 0, 1);
 
                 comparison = compare_histories(d, conn, theirs, segment_size);
+                if (d->desired.source != 0 && comparison == PG_COMPARE_DIVERGED &&
+                    !can_rewind_from_replica(d, theirs))
+                        comparison = PG_COMPARE_WAL_REMOVED; /* The remedy is the same: a new copy. */
                 /* Do not replace the data until the primary's promotion is complete. Before that, the primary
                  * can report WAL as removed, because it renames the old timeline's last segment before it
                  * leaves recovery. */
-                if ((comparison == PG_COMPARE_DIVERGED || comparison == PG_COMPARE_TIMELINE_CONFLICT ||
+                if (d->desired.source == 0 &&
+                    (comparison == PG_COMPARE_DIVERGED || comparison == PG_COMPARE_TIMELINE_CONFLICT ||
                      comparison == PG_COMPARE_WAL_REMOVED) &&
                     !has_checkpointed_timeline(d, theirs)) {
                         data_set_status(d, "waiting for the new primary %s to complete its first checkpoint",
