@@ -199,7 +199,24 @@ static void test_absent_node_learns_choice(struct scenario_context *s)
                         "the returning node does not know the choice");
 }
 
+/* Tests replication rule K7. The backup has the present marker, so only its position shows that it is old. */
+static void test_backup_with_current_marker(struct scenario_context *s)
+{
+        world_back_up_data(s->w, 1);
+        scenario_run_for(s, span_s(1));
+        for (uint8_t node = 0; node < 3; node++)
+                world_power_off(s->w, node);
+        scenario_expect(s, world_restore_data(s->w, 1, false), "node 1 has no backup to restore");
+        world_power_on(s->w, 1);
+        world_power_on(s->w, 2);
+        scenario_run_for(s, span_s(8));
+        scenario_expect(s, world_nodes_that_served(s->w, 0) & 1U << 2, "node 2 has not become the primary");
+}
+
 const struct scenario scenarios_data_restore[] = {
+        REPLICATION_SCENARIO("copies-backup-has-current-marker",
+                             "K7: a recent backup is not promoted, although its marker is the present one",
+                             test_backup_with_current_marker),
         REPLICATION_SCENARIO("copies-backup-is-put-back",
                              "K7: data restored from a backup does not count as up to date",
                              test_backup_is_restored),

@@ -448,7 +448,7 @@ REMOVALS = [
     ("a choice outlasts the first copy that has joined", "K7", KG,
      "        return !alone || (a->owner", "        return (a->owner", "copies-restored-after-the-choice"),
     ("how far the data was is not remembered", "K7", KE,
-     "                               timeline_contains(&e->all->history, e->data.position, e->recorded_position)", "                               true", "random --copies --nodes 3"),
+     "                               timeline_contains(&e->all->history, e->data.position, e->recorded_position)", "                               true", "copies-backup-has-current-marker"),
     ("a follower goes by a document that it may forget", "K8", K,
      "        if (version_compare(c->saved_version, c->committed.version) < 0)\n", "        if (false)\n", "unit copies"),
     ("a follower goes by an older document than before", "K8", KE,
