@@ -203,6 +203,7 @@ def test_restart_of_a_resource(cluster, tmp_path):
     assert "run the command on that node" in c.haven("restart", "app", "second", node="beta", check=False).stderr
     assert "has no resource 'fourth'" in refusal(c, "restart", "app", "fourth")
     assert c.haven("restart", "app", "second", node="alpha").stdout == "restarted\n"
+    wait_for(lambda: all(pids(c, "alpha", name) for name in before), 30, "the new processes have executed their programs")
     after = {name: pids(c, "alpha", name) for name in before}
     assert all(after.values()) and [name for name in before if after[name] != before[name]] == ["second", "third"]
     wait_for(lambda: pids(c, "beta", "other") not in ([], other), 30, "the dependent group has restarted")

@@ -44,11 +44,11 @@ def test_sixteen_nodes_form_and_survive_their_leader(cluster, record_property):
     assert leader
 
     # peace: what a node costs
-    cpu, sent, start = {n: cpu_seconds(c[n]) for n in NODES}, packets(c), now()
+    start, cpu, sent = now(), {n: cpu_seconds(c[n]) for n in NODES}, packets(c)
     wait_for(lambda: now() > start + 3, 5, "three seconds of peace")
     spent = now() - start
     share = {n: (cpu_seconds(c[n]) - cpu[n]) / spent for n in NODES}
-    rate = (packets(c) - sent) / spent / len(NODES)
+    rate = (packets(c) - sent) / (now() - start) / len(NODES)
     print("sixteen nodes at rest: %.1f %% of a CPU for the leader, %.1f %% for another; %.0f packets/s from each on "
           "each link" % (100 * share[leader], 100 * sorted(share.values())[len(NODES) // 2], rate))
     assert rate < 400, "more packets than three a heartbeat to each of the others"
