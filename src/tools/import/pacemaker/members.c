@@ -189,8 +189,10 @@ void pcm_split_dependent_members(struct pcm_importer *p)
                 if (!group || u->merged_into || u->everywhere || u->promotable || u->unmanaged ||
                     import_find_item(group, "on-failure"))
                         continue;
-                for (struct import_item *end = find_end_of_core(p, u);
-                     end && end->next && groups < GROUPS_MAX;) {
+                struct import_item *end = find_end_of_core(p, u);
+                if (!end)
+                        continue;
+                while (end->next && groups < GROUPS_MAX) {
                         struct import_item *next = end->next;
                         if (next->origin && !is_independent(next)) {
                                 group = split_group(p, group, end);
