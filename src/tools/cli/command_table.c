@@ -266,8 +266,8 @@ const struct command cli_commands[] = {
          "Tells haven that an unreachable node is powered off. Use this command if haven cannot fence the\n"
          "node. The groups of the node can then start on other nodes. If the node is still running, data\n"
          "can be corrupted, so disconnect its power first.\n"
-         "If the quorum is lost for good, run the command on a remaining node for each missing node. The\n"
-         "remaining nodes then continue without them.\n"
+         "If the quorum is permanently lost, run the command on a remaining node for each missing node.\n"
+         "The remaining nodes then continue without them.\n"
          "An event records who gave the confirmation.\n\n"
          "  haven confirm-off beta\n",
          command_confirm_off},

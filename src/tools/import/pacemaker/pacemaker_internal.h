@@ -251,7 +251,7 @@ bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_r
 struct import_item *pcm_member_section(const struct pcm_top_resource *u, const struct pcm_member *m);
 void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_resource *u);
 /* Gives each service that follows the first service, the addresses and the data of a Pacemaker group its own
- * haven group. Such a member still causes a failover, but cannot stop the earlier ones for good. Call this
+ * haven group. Such a member still causes a failover, but cannot keep the earlier ones stopped. Call this
  * function last, because the other steps assume one group for each top-level resource. */
 void pcm_split_dependent_members(struct pcm_importer *p);
 /* Returns whether the member becomes optional because of on-fail = ignore (operations.c). */
