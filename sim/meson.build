@@ -73,6 +73,8 @@ schedules = {
   'shrinking-margin': ['--seeds', '78476:78476', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
   # A new leader inherits a failover that is not committed, while the group is frozen on the former owner (rule 1).
   'inherited-freeze': ['--seeds', '77003542:77003542', '--bound', '--arbiter', 'all'],
+  # A check fails on all nodes of a group with `instances`, and the retries must not displace the remaining instance.
+  'retried-instances': ['--seeds', '8478:8478', '--availability', '--dependents', '--arbiter', 'all', '--nodes', '2:4'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 # Disturbances that rarely occur in random schedules, and that must not restart a group or outlast the bound.

@@ -23,12 +23,16 @@ static int eligibility_rank(const struct cluster *c, uint8_t g, uint8_t node)
 }
 
 /* Returns whether this node keeps its instance. If two nodes have started one at the same time, the later
- * node in the list stops it again. A node that is degraded or not ready leaves its instance to a better one. */
+ * node in the list stops it again. A node that is degraded or not ready leaves its instance to a better one. A
+ * retry on a node with a failure record never displaces an instance on a node without one. */
 static bool should_keep_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         int own = eligibility_rank(c, g, c->settings->self);
         bool yields = retry_is_enabled(c, g) && cluster_has_lease(c, c->now), earlier = true;
+        const struct assignment *a = group_assignment(c, g);
+        uint64_t failed = a && yields ? a->failed : 0;
+        bool own_failed = failed >> c->settings->self & 1;
         uint8_t ahead = 0;
 
         for (uint8_t i = 0; i < group->node_count; i++) {
@@ -36,6 +40,9 @@ static bool should_keep_instance(const struct cluster *c, uint8_t g)
                 int rank = eligibility_rank(c, g, node);
                 if (is_self(c, node))
                         earlier = false;
+                else if ((failed >> node & 1) != own_failed && own < 2 && rank < 2 &&
+                         is_running_on(c, g, node))
+                        ahead += own_failed;
                 else if (yields && rank != own)
                         ahead += rank < own;
                 else
