@@ -73,14 +73,17 @@ schedules = {
   'shrinking-margin': ['--seeds', '78476:78476', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
   # A new leader inherits a failover that is not committed, while the group is frozen on the former owner (rule 1).
   'inherited-freeze': ['--seeds', '77003542:77003542', '--bound', '--arbiter', 'all'],
-  # A check fails on all nodes of a group with `instances`, and the retries must not displace the remaining instance.
-  'retried-instances': ['--seeds', '8478:8478', '--availability', '--dependents', '--arbiter', 'all', '--nodes', '2:4'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 # Disturbances that rarely occur in random schedules, and that must not restart a group or outlast the bound.
 foreach name, seed : {'resume-short-lease': 188813, 'switchover-target-lost': 108046, 'canceled-provider': 94039,
                       'listen-after-pause': 162943, 'listen-as-leader': 105127, 'frozen-after-split': 153750}
   schedules += {name: ['--seeds', '@0@:@0@'.format(seed), '--bound', '--arbiter', 'all', '--nodes', '2:3']}
+endforeach
+# Rare combinations of faults in groups with `instances` or `with`, which must keep a working node in service.
+foreach name, seed : {'retry-beside-instance': 8478, 'retry-beside-failing-retry': 22647, 'dependent-without-interface': 52589,
+                      'check-beside-failed-dependent': 23403}
+  schedules += {name: ['--seeds', '@0@:@0@'.format(seed), '--availability', '--dependents', '--arbiter', 'all', '--nodes', '2:4']}
 endforeach
 foreach name, arguments : schedules
   test('sim-' + name, haven_sim, args: [arguments, '--jobs', '2'], suite: 'sim', timeout: 1800, env: calm)

@@ -45,6 +45,8 @@ struct trial {
         uint64_t off, degraded[WORLD_GROUPS_MAX];
         uint32_t variant;
         span episode_began;
+        /* Until this time, the last lease that a node has taken from the disk arbiter may be valid. */
+        span disk_lease_end;
 };
 
 /* --- What the nodes could do --- */
@@ -188,8 +190,11 @@ static span allowed_outage(const struct trial *t, uint8_t g)
         span start = span_add(span_add(c->start_min, c->start_max), span_ms(c->slow_databases ? 500 : 0));
         span attempt = span_add(span_add(start, c->stop_max), span_add(CHECK_FALL_TIME, exchange));
         span attempts = span_multiply(attempt, (c->nodes + 1) * (c->constraints ? 2 : 1));
+        /* The survivor must outwait that lease if the other node loses power. */
+        span disk_wait =
+                t->off ? span_max(SPAN_ZERO, span_sub(t->disk_lease_end, t->episode_began)) : SPAN_ZERO;
 
-        return span_add(span_add(schedule_max_failover_time(t->s), attempts),
+        return span_add(span_add(span_add(schedule_max_failover_time(t->s), disk_wait), attempts),
                         t->group[g].needs_retry ? RETRY_DELAY_MAX : SPAN_ZERO);
 }
 
@@ -302,6 +307,7 @@ static void switch_power(struct trial *t, uint8_t node)
         if (t->off) {
                 world_power_on(t->s->w, (uint8_t)__builtin_ctzll(t->off));
                 t->off = 0;
+                t->disk_lease_end = span_add(world_now(t->s->w), c->arbiter_dead);
         } else if (node != NODE_NONE && !c->exclusive_data && c->arbiter != &arbiter_fence &&
                    schedule_is_quorum(t->s, c->nodes - 1U)) {
                 world_power_off(t->s->w, node);

@@ -24,7 +24,8 @@ static int eligibility_rank(const struct cluster *c, uint8_t g, uint8_t node)
 
 /* Returns whether this node keeps its instance. If two nodes have started one at the same time, the later
  * node in the list stops it again. A node that is degraded or not ready leaves its instance to a better one. A
- * retry on a node with a failure record never displaces an instance on a node without one. */
+ * retry on a node with a failure record never displaces an instance on a node without one, and
+ * displaces another retry only when its own start has succeeded. */
 static bool should_keep_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -43,6 +44,8 @@ static bool should_keep_instance(const struct cluster *c, uint8_t g)
                 else if ((failed >> node & 1) != own_failed && own < 2 && rank < 2 &&
                          is_running_on(c, g, node))
                         ahead += own_failed;
+                else if (own_failed && cluster_group_report(c, node, g).state == OWNERSHIP_STARTING)
+                        continue;
                 else if (yields && rank != own)
                         ahead += rank < own;
                 else

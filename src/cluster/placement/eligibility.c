@@ -171,7 +171,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
 
         q->settings = c->settings;
         q->document = &c->state.document;
-        q->retried = 0;
+        q->retried = q->unready = 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 node[i] = general_eligibility(c, i);
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -187,6 +187,8 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                         q->eligibility[g][i] =
                                 (uint8_t)(node[i] == ELIGIBILITY_OK ? eligibility_for_group(c, g, a, i)
                                                                     : node[i]);
+                        if (group->with && q->eligibility[g][i] == ELIGIBILITY_NOT_READY)
+                                q->unready |= (uint64_t)retry_is_enabled(c, g) << g;
                         q->partial[g][i] = q->eligibility[g][i] == ELIGIBILITY_PARTIAL
                                                    ? cluster_group_report(c, i, g).partial
                                                    : 0;

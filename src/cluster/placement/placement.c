@@ -277,23 +277,68 @@ static uint64_t with_dependents(const struct cluster_settings *s, uint64_t group
         return failed;
 }
 
-/* If no node can run all of the linked `groups`, returns those that have failed and those that depend on them,
- * provided that some groups remain. A dependent group thus never stops the group that it depends on. */
-static uint64_t find_failed_dependents(const struct placement_query *q, uint64_t groups)
+static int best_rank(const struct placement_query *q, uint64_t groups)
+{
+        int best = RANK_INELIGIBLE;
+
+        for (uint8_t i = 0; i < q->settings->node_count; i++) {
+                int rank = eligibility_rank(placement_eligibility_for_groups(q, groups, i));
+                best = rank < best ? rank : best;
+        }
+        return best;
+}
+
+/* Returns the groups in `suspects` together with their dependents, apart from those that the main group of the
+ * linked `groups` needs. */
+static uint64_t find_separable_groups(const struct cluster_settings *s, uint64_t groups, uint64_t suspects)
 {
         uint64_t found = 0;
 
-        if (!(groups & q->retried))
-                return 0;
-        for (uint8_t i = 0; i < q->settings->node_count; i++)
-                if (eligibility_rank(placement_eligibility_for_groups(q, groups, i)) < RANK_RETRY)
-                        return 0;
-        for (uint64_t left = groups & q->retried; left; left &= left - 1) {
-                uint64_t more = found | with_dependents(q->settings, groups, left & -left);
-                if (!(more & BIT(find_main_group(q->settings, groups))))
+        for (; suspects; suspects &= suspects - 1) {
+                uint64_t more = found | with_dependents(s, groups, suspects & -suspects);
+                if (!(more & BIT(find_main_group(s, groups))))
                         found = more;
         }
         return found;
+}
+
+static bool owns_all(const struct placement_query *q, uint64_t groups, uint8_t node)
+{
+        for (; groups; groups &= groups - 1) {
+                const struct assignment *a = find_assignment(q, (uint8_t)__builtin_ctzll(groups));
+                if (!a || a->owner != node)
+                        return false;
+        }
+        return true;
+}
+
+/* If no node can run all of the linked `groups`, returns those that have failed or lack an interface, and those
+ * that depend on them, provided that some groups remain. A dependent group thus never stops the group that it
+ * depends on. A group that lacks an interface keeps waiting on its node unless the others gain from a move. */
+static uint64_t find_failed_dependents(const struct placement_query *q, uint64_t groups)
+{
+        if (!(groups & (q->retried | q->unready)) || best_rank(q, groups) < RANK_RETRY)
+                return 0;
+        uint64_t failed = find_separable_groups(q->settings, groups, groups & q->retried);
+        uint64_t unable = find_separable_groups(q->settings, groups, groups & (q->retried | q->unready));
+        if (unable == failed || best_rank(q, groups & ~failed) < RANK_RETRY)
+                return failed;
+        const struct assignment *a = find_assignment(q, find_main_group(q->settings, groups));
+        uint64_t rest = groups & ~unable;
+        int best = best_rank(q, rest),
+            present = a && a->owner < q->settings->node_count
+                              ? eligibility_rank(placement_eligibility_for_groups(q, rest, a->owner))
+                              : RANK_INELIGIBLE;
+        bool waits_there = a && a->owner < q->settings->node_count && owns_all(q, groups & ~failed, a->owner);
+        return best <= RANK_RETRY && (best < present || !waits_there) ? unable : failed;
+}
+
+uint64_t placement_groups_that_move_with(const struct placement_query *q, uint8_t g)
+{
+        uint64_t linked = placement_colocated_groups(q, g),
+                 rest = linked & ~find_failed_dependents(q, linked);
+
+        return rest & BIT(g) ? rest : linked;
 }
 
 static struct colocation_unit make_colocation_unit(const struct placement_query *q, uint64_t linked)
@@ -544,6 +589,10 @@ static void place_failed_dependents(struct placement_context *s, const struct co
                 struct placement *p = &ret[__builtin_ctzll(left)];
                 *p = usable & left & -left ? make_placement(node, PLACEMENT_RETRY)
                                            : make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
+                /* A group that waits for an interface leaves its node only after the rest has. */
+                if (u->owner != NODE_NONE && owns_all(s->q, left & -left, u->owner) &&
+                    s->q->eligibility[__builtin_ctzll(left)][u->owner] == ELIGIBILITY_NOT_READY)
+                        *p = make_placement(u->owner, PLACEMENT_NO_NODE_READY);
                 p->main_group = (uint8_t)__builtin_ctzll(left);
                 p->unit = left & -left;
         }

@@ -76,7 +76,8 @@ struct placement_query {
         uint64_t stable[CLUSTER_GROUPS_MAX];
         /* per group; bit i: a cloud provider still routes the group's addresses to node i */
         uint64_t provider_holder[CLUSTER_GROUPS_MAX];
-        uint64_t retried;                       /* the groups that have a failure record and allow retries */
+        uint64_t retried; /* the groups that have a failure record and allow retries */
+        uint64_t unready; /* the linked groups that allow retries, and for which some node is not ready */
         uint8_t last_tried[CLUSTER_GROUPS_MAX]; /* for those groups, the node of the latest attempt */
 };
 
@@ -118,6 +119,9 @@ uint64_t placement_stopped_groups(const struct cluster_settings *settings, const
 /* Returns a bit mask of the groups that are placed together with `g`: the group itself, and those linked to
  * it by `with` that are neither stopped nor suspended for maintenance. */
 uint64_t placement_colocated_groups(const struct placement_query *q, uint8_t g);
+/* As placement_colocated_groups(), but without the dependent groups that `g` would leave behind because no node
+ * can run them. */
+uint64_t placement_groups_that_move_with(const struct placement_query *q, uint8_t g);
 /* Returns the node's worst eligibility for any of the colocated groups in the bit mask `unit`. */
 enum eligibility placement_eligibility_for_groups(const struct placement_query *q, uint64_t unit,
                                                   uint8_t node);

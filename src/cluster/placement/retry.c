@@ -207,7 +207,7 @@ bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t g, bool 
         if (!retry_is_enabled(c, g) || group->on_failure != CLUSTER_ON_FAILURE_MOVE)
                 return false;
         placement_build_query(c, &q);
-        uint64_t unit = placement_colocated_groups(&q, g);
+        uint64_t unit = placement_groups_that_move_with(&q, g);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = placement_eligibility_for_groups(&q, unit, i);
                 if (is_self(c, i))
