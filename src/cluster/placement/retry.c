@@ -208,6 +208,8 @@ bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t g, bool 
                 return false;
         placement_build_query(c, &q);
         uint64_t unit = placement_groups_that_move_with(&q, g);
+        /* A missing instance would only be retried here, and this start has just shown that to be useless. */
+        unsigned enough = group->instances && !has_passed ? group->instances : 1, better = 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = placement_eligibility_for_groups(&q, unit, i);
                 if (is_self(c, i))
@@ -216,7 +218,7 @@ bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t g, bool 
                 if (group->everywhere ? p == ELIGIBILITY_OK && !has_record(group_assignment(c, g), i)
                                       : p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED ||
                                                 (p == ELIGIBILITY_RETRY && has_passed))
-                        return false;
+                        better++;
         }
-        return true;
+        return better < enough;
 }
