@@ -16,6 +16,7 @@
 struct farm_server {
         enum server_state state; /* never SERVER_DRAINED; see `drained` */
         bool drained;
+        bool found_in_use; /* The kernel already gave the server connections before it had a check result. */
         bool in_maintenance; /* in maintenance: down regardless of its checks */
         instant up_since; /* Time at which the server recovered; valid only in the state SERVER_SLOW_START. */
 };
@@ -167,8 +168,8 @@ void farm_free(struct farm *f)
         free(f);
 }
 
-/* Returns a server's state after a check result. Slow start applies only to a server that was down, because a
- * server in the unknown state has been receiving connections all along. */
+/* Returns a server's state after a check result. Slow start applies only to a server that was down, because
+ * all servers are in the unknown state when a director starts. */
 static enum server_state next_server_state(const struct plan_service *p, enum server_state before,
                                            enum check_state state)
 {
@@ -255,7 +256,7 @@ static void keep_using_servers_found_in_kernel(struct farm *f, size_t service,
         for (size_t j = 0; j < p->server_count; j++) {
                 const struct plan_server *planned = &p->server[j];
                 struct farm_server *s = &f->service[service].server[j];
-                if (planned->use != USE_ONCE_HEALTHY || s->state != SERVER_DOWN ||
+                if (s->state != (planned->use == USE_ONCE_HEALTHY ? SERVER_DOWN : SERVER_UNKNOWN) ||
                     combine_check_results(f, planned) != CHECK_STATE_UNKNOWN)
                         continue;
                 const struct real_server *r =
@@ -263,6 +264,7 @@ static void keep_using_servers_found_in_kernel(struct farm *f, size_t service,
                 if (!r || r->weight == 0)
                         continue;
                 set_server_state(f, s, SERVER_UNKNOWN);
+                s->found_in_use = true;
                 mark_service_changed(f, service);
         }
         update_service_up_state(f, service);
@@ -409,11 +411,29 @@ static bool needs_table_entry(const struct plan_service *p, const struct farm_se
                (p->on_server_failure == ON_FAILURE_QUIESCE && forgets);
 }
 
+static bool is_unchecked(const struct farm_server *s)
+{
+        return s->state == SERVER_UNKNOWN && !s->found_in_use;
+}
+
+/* Returns whether the service has enough servers without those that have no check result yet. */
+static bool has_enough_checked_servers(const struct farm *f, size_t service, instant now)
+{
+        const struct plan_service *p = &f->plan->service[service];
+        size_t n = 0;
+
+        for (size_t j = 0; j < p->server_count; j++) {
+                const struct farm_server *s = &f->service[service].server[j];
+                n += !is_unchecked(s) && current_weight(f, p, &p->server[j], s, now) > 0;
+        }
+        return n > 0 && n >= p->quorum;
+}
+
 int farm_build_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service)
 {
         const struct plan_service *p = &f->plan->service[i];
         const struct farm_service *s = &f->service[i];
-        bool fallback = !s->up && p->has_fallback;
+        bool fallback = !s->up && p->has_fallback, checked_only = has_enough_checked_servers(f, i, now);
         int error = 0;
 
         *ret_service = p->service;
@@ -428,7 +448,9 @@ int farm_build_service(const struct farm *f, size_t i, instant now, struct virtu
                 /* If too few servers are healthy (fewer than `quorum`), the remaining ones would be
                  * overloaded. Give them weight 0, so that they keep their existing connections while the
                  * fallback server gets the new ones. */
-                r.weight = fallback ? 0 : current_weight(f, p, &p->server[j], &s->server[j], now);
+                r.weight = fallback || (checked_only && is_unchecked(&s->server[j]))
+                                   ? 0
+                                   : current_weight(f, p, &p->server[j], &s->server[j], now);
                 error = lb_service_add_server(ret_service, &r);
         }
         if (!error && fallback)

@@ -5,9 +5,9 @@
  * it allocates only the results that it returns. Services, servers and checks are identified by their indexes
  * in the plan.
  *
- * A server that has no check result yet receives connections, because a director that takes over must serve
- * clients before its first checks complete. Those checks then detect any server that is down. The exception
- * is a server marked USE_ONCE_HEALTHY, which must pass its checks first. */
+ * A server that has no check result yet receives connections only while too few other servers are left. A
+ * director that has just started thus serves clients before its first checks complete. A server marked
+ * USE_ONCE_HEALTHY must pass its checks in any case. */
 #pragma once
 
 #include "base/instant.h"
@@ -18,7 +18,7 @@ struct farm;
 
 /* The state of a real server, which determines its entry in the table. */
 enum server_state {
-        SERVER_UNKNOWN, /* The server has not been checked yet, but receives connections. */
+        SERVER_UNKNOWN, /* The server has not been checked yet. */
         SERVER_UP,
         SERVER_SLOW_START, /* recovered; its weight is still rising */
         SERVER_DOWN,
@@ -34,10 +34,8 @@ const struct director_plan *farm_get_plan(const struct farm *f);
 /* Records the result of a health check. Returns true if a server changed state. The caller must then update
  * the services that farm_pop_changed_service() returns. */
 bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now);
-/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A
- * USE_ONCE_HEALTHY server normally gets no connections until its checks succeed. If such a server already has
- * a nonzero weight in the kernel, the program that added it must have found it healthy. The server then stays
- * in use until a check fails. */
+/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. If a server
+ * without a check result already has a nonzero weight there, it stays in use until a check fails. */
 void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual);
 /* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,
  * the lowest applies. Returns true if the value changed. */

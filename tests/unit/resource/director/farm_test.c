@@ -87,7 +87,7 @@ static void all(enum check_state verdict, instant now)
                 farm_record_check_result(farm, i, verdict, now);
 }
 
-static void test_who_was_not_looked_at_is_used(void **state)
+static void test_an_unchecked_server_is_used_only_if_no_other_is_left(void **state)
 {
         farm = farm_new(&plan);
         assert_table(at(1), "1:4 2:4 3:4");
@@ -95,7 +95,9 @@ static void test_who_was_not_looked_at_is_used(void **state)
         assert_int_equal(farm_pop_changed_service(farm), SIZE_MAX);
         farm_record_check_result(farm, 0, CHECK_STATE_UP, at(2));
         assert_int_equal(farm_server_state(farm, 0, 0), SERVER_UP);
-        assert_table(at(2), "1:4 2:4 3:4");
+        assert_table(at(2), "1:4 2:0 3:0");
+        farm_set_drained(farm, &servers[0].real.ip, 0, true);
+        assert_table(at(2), "1:0 2:4 3:4");
 }
 
 static void test_who_is_down_goes_and_comes_back(void **state)
@@ -109,7 +111,7 @@ static void test_who_is_down_goes_and_comes_back(void **state)
         assert_false(farm_record_check_result(farm, 1, CHECK_STATE_UNKNOWN,
                                               at(3))); /* a checker that died heals nobody */
         assert_table(at(3), "1:4 3:4");
-        farm_record_check_result(farm, 1, CHECK_STATE_UP, at(4));
+        all(CHECK_STATE_UP, at(4));
         assert_table(at(4), "1:4 2:4 3:4");
 }
 
@@ -332,7 +334,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
         const struct CMUnitTest tests[] = {
-                TEST(test_who_was_not_looked_at_is_used),
+                TEST(test_an_unchecked_server_is_used_only_if_no_other_is_left),
                 TEST(test_who_is_down_goes_and_comes_back),
                 TEST(test_quiescent_servers_stay_with_no_weight),
                 TEST(test_by_udp_a_dead_server_never_stays_but_where_nobody_is_remembered),
