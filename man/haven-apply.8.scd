@@ -6,7 +6,10 @@ haven-apply - change the configuration or the key on all nodes, and collect a re
 
 # SYNOPSIS
 
-*haven apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--json*] [_FILE_ | *--restore* _VERSION_]
+*haven edit* [*--confirm* _DURATION_] [*--force*] [*--replace-files*] [*-y*|*--yes*] [*--json*]
+
+*haven apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--no-wait*] [*--replace-files*] [*--json*]
+\[_FILE_ | *--restore* _VERSION_]
 
 *haven apply --remove-node* _NODE_ [*--dry-run*] [*--force*] [*--json*]
 
@@ -27,19 +30,31 @@ exit status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend 
 this node's own configuration file, so you can edit that file in place. The cluster must have a leader, and every online node must be
 reachable.
 
-First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
-nothing is changed. Otherwise the command prints the changes, their expected effects and each node's warnings, and installs the files. If
-the files are already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for what a change restarts.
+*haven edit* opens a copy of this node's file in *$VISUAL* or *$EDITOR*. It validates the copy, shows the changes and their effects, asks
+unless you give *--yes*, and continues as *haven apply* does. A copy that is not applied is kept, and the command prints its name.
 
-The command waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is blocked
+First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
+nothing is changed. The same applies if a running group could start on no node, or if a new or changed check fails against the running
+service. Otherwise the command prints the changes, their expected effects and each node's warnings, and installs the files. If the files are
+already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for what a change restarts.
+
+The command then waits until the groups that were running have started again and their checks have passed, and until a new arbiter can vote.
+If that fails, it restores the previous version, waits for the groups again, and exits with status 1. A program that runs but does not
+answer, for example because of a wrong port, has its *start-timeout* before that counts as a failure. A group that was down before the
+change causes no rollback.
+
+The command also waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is blocked
 or was refused, the exit status is 1, but the configuration stays in effect.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon
 the change by themselves. *haven apply --list* shows whether the change was applied.
 
 Included files keep their paths relative to the main file, or their absolute paths. Files that are no longer included are deleted. A
-replaced file keeps its owner, and a symbolic link remains a link. The files can have at most 16 MiB in total. Files that the configuration
-merely names, such as scripts, password files and ldirectord files, are not copied.
+replaced file keeps its owner, and a symbolic link remains a link. The files can have at most 16 MiB in total.
+
+Files under _/etc/haven_ that the configuration names, such as scripts and password files, are copied with their owner and mode to the
+online nodes that lack them. A file that differs is reported. The cluster key and symbolic links are not copied, and a rollback does not
+affect the copied files.
 
 *--dry-run*
 	Checks the configuration on all online nodes and prints the changes, but changes nothing.
@@ -48,10 +63,17 @@ merely names, such as scripts, password files and ldirectord files, are not copi
 	Restores the previous files on all nodes unless you run *haven confirm* on any node within _DURATION_ (at least 1s). The rollback stops
 	the groups that the change added. If a node reboots before you confirm, or its havend is stopped and started, the rollback happens at
 	once. No other change can be applied while a change is waiting for confirmation. *haven status* shows the remaining time in the line of
-	the local node. Changes to the list of nodes or to heartbeat links cannot be combined with this option.
+	the local node. Changes to the list of nodes, the heartbeat links or the arbiter cannot be combined with this option.
 
 *--force*
-	Overwrites files that were edited locally on online nodes.
+	Applies the change although a group is predicted to stop, overwrites files that were edited locally on online nodes, and undoes a newer
+	version. The rollback still takes place.
+
+*--no-wait*
+	Returns as soon as the change is installed, and never rolls it back.
+
+*--replace-files*
+	Also replaces named files that differ from those on this node.
 
 *--list*
 	Lists the last 20 versions of the configuration, and shows which version each node has. Each applied change creates a numbered version.
@@ -66,7 +88,7 @@ merely names, such as scripts, password files and ldirectord files, are not copi
 	*effects*, *notes* (which include the warnings), *waiting* (the nodes that receive the change later) and *added*. Each element of
 	*effects* has the members *group*, *text* and *effect*, which is "added", "removed", "moves", "restarts" or "stays". The array *added*
 	has one element for each new group that was to be started, with the members *group*, *state* and *text*. With *--list*, the object has
-	the arrays *versions* and *nodes*.
+	the arrays *versions* and *nodes*. After a failure, it has *error*, and *reverted* if a rollback was attempted.
 
 ## Local edits
 
@@ -77,6 +99,9 @@ are not stored in any version, it saves a copy in the same directory as _.NAME.b
 A node whose files were edited while it was offline keeps them, logs an error that *--list* also shows, and retries at least once a minute.
 Undo the edit, or run *haven apply --force*.
 
+A file that would undo the whole current version is refused if that version came from another user or node, because the file is probably an
+edit of an old copy. To undo the version deliberately, use *--restore* or *--force*.
+
 # ADDING AND REMOVING NODES
 
 To add a node, run *haven invite* _NODE_ _ADDRESS_; see *haven*(8).
@@ -86,6 +111,16 @@ entries in groups and fence devices, and the devices that serve no other node fr
 
 If the result would be invalid, for example because an included file names the node, nothing is changed; edit the files yourself. An unknown
 node is not an error.
+
+# CHANGING THE ARBITER
+
+Set up the new arbiter, change the *arbiter* section, and run *haven apply*. No group moves. All nodes that stay in the cluster must be
+online, and none may run a release that lacks this feature. The change raises the feature level to 8.
+
+No arbiter votes from the first node's reload until all configured nodes are online with the new file, which normally takes about a second.
+If half of the nodes fail in that time, the groups stop. They start again when the nodes return, or after *haven confirm-off*.
+
+After such a change, the cluster also needs all nodes to complete one that you make while havend is stopped.
 
 # ROTATING THE KEY
 
@@ -102,7 +137,7 @@ With *--json*, the output has *changed*, and *complete*, which is true after the
 # COLLECTING A REPORT
 
 *haven report* writes a tar archive to _FILE_, which must not exist. The default is _haven-report-DATE-TIME.tar_ in the current directory.
-For each node, the archive has the configuration in effect, the status, the problems, the health checks, the last 1000 events, the last
+For each node, the archive has the configuration in effect, the status, the links, the problems, the health checks, the last 1000 events, the last
 10000 lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names the nodes
 that it cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the archive) and
 *missing* (the nodes that sent no report).

@@ -12,7 +12,7 @@ haven-database - pause, restart, rebuild or restore a PostgreSQL or MariaDB serv
 
 *haven database resume* _GROUP_ _NODE_
 
-*haven database restart* _GROUP_ [_NODE_]
+*haven database restart* _GROUP_ [_NODE_] [*--force*]
 
 *haven database rebuild* _GROUP_ _NODE_ [*--accept-loss*]
 
@@ -78,6 +78,9 @@ Each server runs one operation at a time. If you interrupt the command, the curr
 copying or rewinding. With *synchronous-strict*, commits wait for as long as the only synchronous replica is being restarted or rebuilt.
 
 # OPTIONS
+
+*--force*
+	With *restart*, proceeds although the switchover is predicted to cause an outage; see *move* in *haven*(8).
 
 *--accept-loss*
 	With *rebuild*, allows haven to delete old data that might contain changes that the primary lacks. With *adopt*, confirms that the

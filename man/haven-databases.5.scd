@@ -272,6 +272,12 @@ also runs a checkpoint for up to 10 seconds. If the replica still lags after *st
 move* fails, and the primary and the groups that depend on it keep running. *haven health* then reports *data-replica-lagging*; the replica
 can still take over after a failure. If no other node can run the group, the switchover proceeds despite the lag.
 
+If the services that use the database have not stopped after 2 seconds, haven ends the client sessions, for which a connection pooler might
+be waiting.
+
+While a MariaDB primary runs a long *ALTER TABLE* or a transaction of 100,000 rows or more, or replicates from a server outside the cluster,
+a failback waits and a command is refused. After *--force*, haven cancels the write and waits for its rollback.
+
 A switchover of PostgreSQL also waits for the replica's copies of failover slots; see *haven-postgresql*(5).
 
 ## Sessions that delay a role change

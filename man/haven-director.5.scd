@@ -37,8 +37,9 @@ address of one of its interfaces or *realserver* resources is listed as one.
 
 # HEALTH CHECKS AND QUORUM
 
-A server is healthy while it passes all checks of its pool, or has not been checked yet. The setting *failed* decides whether a failed
-server is removed from the table or _quiesced_, that is, given weight 0. A drained server does not count as healthy.
+A server is healthy while it passes all checks of its pool, or has not been checked yet. Before its first check, it gets clients only if too
+few other servers are left. The setting *failed* decides whether a failed server is removed from the table or _quiesced_, that is, given
+weight 0. A drained server does not count as healthy.
 
 A virtual service goes down when fewer than *quorum-down* servers are healthy, and comes up again at *quorum*. These settings are unrelated
 to the quorum of the cluster. While the service is down, its *fallback* server receives the new connections, and the healthy servers finish

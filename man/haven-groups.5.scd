@@ -45,7 +45,10 @@ and stop in reverse order.
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the
 	node has been healthy for _TIME_. The failback to a node that fails repeatedly is delayed further. A group that is still frozen there is
-	resumed if all of its services and processes are *resumable*. Default: auto.
+	resumed if all of its services and processes are *resumable*.
+
+	A failback waits for the same conditions as *haven move*, and the first failure on the preferred node ends it. *haven check* says if a
+	failback would restart a service or disconnect database clients. Default: auto.
 
 *failover-delay* = _TIME_
 	Time to wait for an unreachable active node, from its last heartbeat, before the group fails over. *haven move* and *haven confirm-off*

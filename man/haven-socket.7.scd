@@ -63,6 +63,7 @@ In *events*, *count* is the number of most recent events (0 to 1000, default 20)
 - With *node*, there are two cases: the node fails ("loss"), and it is put in standby ("standby"). Without members, there are these two for
   each node.
 - With *group* and *node*, the case is a "move". If that is not possible, the object has the reason in *refused* and *code*.
+- If a standby or move would be refused without *force*, the object has the reason in *refused*, and the affected groups in *stops*.
 
 ## Commands
 
@@ -72,13 +73,13 @@ the groups might still be stopping or starting. If the requested state was alrea
 [[ *command*
 :[ *members*
 |  move
-:  group, [node, accept\_loss, who]
+:  group, [node, accept\_loss, who, force]
 |  stop, start, clear
 :  group, [who]
 |  unlock
 :  group (the name of the lock)
 |  standby
-:  node, [for, who]
+:  node, [for, who, force]
 |  online
 :  node, [who]
 |  maintenance
@@ -102,13 +103,14 @@ the groups might still be stopping or starting. If the requested state was alrea
 |  drain, undrain
 :  server, [who]
 |  drill
-:  group, [text, for, who]
+:  group, [text, for, who, force]
 |  database
 :  group, operation, [node, for, accept\_loss]
 |  admin
 :  operation, [for]; used internally by *haven-apply*(8)
 
-*for* is a duration such as "2h"; in *reload*, it is that of *--confirm*. *on* and *accept_loss* are Boolean. *who* names the person who
+*for* is a duration such as "2h"; in *reload*, it is that of *--confirm*. *on*, *accept_loss* and *force* are Boolean. An
+earlier release, which lacks *takes_force* in its status, refuses *force*. *who* names the person who
 gives the command, *about* a watched service such as "web:http", and *server* a real server's address with an optional port.
 
 Without *group* or *node*, *maintenance* applies to the whole cluster.
@@ -142,7 +144,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
   maintenance: { on, text, who, why },
   nodes:  [{ name, state, code, text, watchdog, power, self, config_differs, boot, core,
              links: [{ name, state, silent_us }] }],
-  groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us,
+  groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us, verification,
              survives, failover_node, survives_text, survives_unverified,
              freeze_configured, freeze_possible, freeze_text,
              eligibility: [{ node, code }],
@@ -210,6 +212,9 @@ never renamed and their meaning never changes. Clients should ignore members tha
 	For a group, *survives* says whether it would continue after a failure of its active node. It is null if the group is not running, or a
 	readiness check has no result yet. *failover_node* is the node that would take over, or empty. If *survives* is false or null for a
 	running group, *survives_text* explains why.
+
+*verification*
+	For a started group, whether its resources are up and its checks have passed: "passed", "pending" or "failed".
 
 *survives_unverified*
 	The preconditions of the failover that haven cannot test (_problems.md_), separated by semicolons. The list is empty if *failover_node*

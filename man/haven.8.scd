@@ -156,24 +156,27 @@ at most 63 bytes.
 
 # SWITCHOVER, FENCING AND MAINTENANCE
 
-*move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
+*move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*] [*--force*]
 	Performs a switchover: moves the group, and the groups that must run with it, to _NODE_. Without _NODE_, the target is the node that the
 	group would fail over to. The target must have enough free capacity. The group stays there until the next failure or *haven clear*; the
 	move creates no permanent constraint.
 
-	The command waits until the group has started on the target, or reports why it will not start. With *--no-wait*, it returns as soon as
-	the cluster has recorded the request.
+	The commands *move*, *drill* and *standby* are refused if they would stop a running group, unless you give *--force*. That is the case
+	if the target has a problem that would make the start fail, or if the checks that run there have not passed within 5 s.
+
+	The command waits until the group has started on the target and its checks have passed. After the first failure there, the group
+	returns and the command fails. With *--no-wait*, it returns as soon as the cluster has recorded the request.
 
 	*--accept-loss* continues a database with the data on _NODE_ when its latest writes are only on unreachable nodes. It is refused if an
 	available server has all writes. For promotable resources, see *haven-agents*(5).
 
-*switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
+*switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*] [*--force*]
 	Another name for *move*.
 
-*database* *status*|*pause*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--json*]
+*database* *status*|*pause*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--force*] [*--json*]
 	Pauses, restarts or rebuilds a PostgreSQL or MariaDB server, or starts the group with restored data. See *haven-database*(8).
 
-*drill* _GROUP_ [*-p*|*--port* _PORT_]
+*drill* _GROUP_ [*-p*|*--port* _PORT_] [*--force*]
 	Tests a failover; run it on the active node. It simulates a failure of the group, measures the outage, and moves the group back. Alerts
 	are sent as for a real failure, and *haven status* shows the result of the last drill. After a real crash, the failure timeout adds to
 	the outage.
@@ -196,11 +199,14 @@ at most 63 bytes.
 *clear* _GROUP_
 	Clears the group's recorded failures, after you have fixed their cause, and cancels an earlier *haven move*.
 
-*standby* _NODE_ [*for* _DURATION_] [*-w*|*--wait*] [*--timeout* _DURATION_]
+*standby* _NODE_ [*for* _DURATION_] [*-w*|*--wait*] [*--timeout* _DURATION_] [*--force*] [*--dry-run*]
 	Moves all groups off the node, and keeps them off for _DURATION_ or until *haven online*. The node still votes.
 
-	With *--wait*, the command returns when the groups have started on other nodes, and fails if one fails to start. A group for which no
-	other node is available stays stopped, which is not an error.
+	With *--wait*, the command returns when the groups have started on other nodes and their checks have passed. If one fails there, the
+	command undoes the standby and fails. With *--force*, a group for which no other node is available stays stopped, and nothing is undone.
+
+	*--dry-run* prints where each group would go, and fails if the command would be refused. With *--json*, *stops* lists the groups that
+	are the reason.
 
 *online* _NODE_ [*-w*|*--wait*] [*--timeout* _DURATION_]
 	Ends a standby. *--wait* waits for immediate failbacks to the node; for a delayed one, use *haven wait group* _GROUP_ *started on*
@@ -222,9 +228,8 @@ at most 63 bytes.
 	a node of an earlier release.
 
 *drain* _SERVER_
-	Stops this node's directors from sending new connections to a real server, which is an address with or without a port. Existing
-	connections continue, and *haven lvs* shows how many remain. The server stays drained until *haven undrain* or a reboot of this node.
-	Run the command on every node, so that it lasts through a failover.
+	Stops the directors of all nodes from sending new connections to a real server, which is an address with or without a port. Existing
+	connections continue, and *haven lvs* shows how many remain. The server stays drained until *haven undrain*.
 
 *undrain* _SERVER_
 	Cancels *haven drain*, so that the real server receives new connections again.
@@ -238,7 +243,10 @@ at most 63 bytes.
 
 # RELOAD AND RESTART
 
-*apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [_FILE_ | *--restore* _VERSION_ | *--remove-node* _NODE_ | *--list*]
+*edit* [*--confirm* _DURATION_] [*--force*] [*--replace-files*] [*-y*|*--yes*]
+	Opens the configuration in an editor, and applies it. See *haven-apply*(8).
+
+*apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--no-wait*] [*--replace-files*] [_FILE_ | *--restore* _VERSION_ | *--remove-node* _NODE_ | *--list*]
 	Changes the configuration of all nodes. See *haven-apply*(8).
 
 *rotate-key*
@@ -405,7 +413,7 @@ have no heartbeat link in common.
 	changed only after the node has joined. The command then runs *haven apply* if havend is running. If that fails, it reloads this node,
 	and prints the commands for the others.
 
-	If a two-node cluster has an *arbiter* section, havend must be stopped on both nodes before a third is added.
+	The command cannot remove the *arbiter* section of a running cluster; see "Adding a node" in _operations.md_.
 
 *join* _ADDRESS_ [_WORD_]
 	Fetches the configuration and the key from the inviting server, validates and installs them, and prints the next steps. The token _WORD_

@@ -5,11 +5,11 @@ sim_sources = files(
   'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/mirror_model.c', 'scenarios/mirrors.c',
   '../src/resource/mirror/manifest/timelines.c', 'scenarios/operations.c', 'scenarios/ownership.c', 'scenarios/placement.c',
   'scenarios/prerequisites.c', 'scenarios/replica_modes.c', 'scenarios/replication.c', 'scenarios/replication_helpers.c',
-  'scenarios/forced_quorum.c', 'scenarios/recovery.c',
+  'scenarios/forced_quorum.c', 'scenarios/planned.c', 'scenarios/recovery.c',
   'scenarios/restart_cost.c', 'scenarios/runner.c', 'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c',
   'scenarios/tuning.c', 'scenarios/weak_arbiter.c', 'scenarios/witness.c', 'schedule/availability.c',
   'schedule/faults.c', 'schedule/generate.c', 'schedule/jitter.c',
-  'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_model.c',
+  'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_change.c', 'world/arbiter_model.c',
   'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c', 'world/event_queue.c',
   'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c', 'world/machine.c', 'world/membership.c',
   'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c', 'world/timeline.c', 'world/witness.c',
@@ -42,6 +42,7 @@ random = {
   'random': [2000, 40, ['--arbiter', 'all']],
   'random-data': [1000, 40, ['--arbiter', 'all', '--data']],
   'random-fence': [2000, 40, ['--arbiter', 'fence', '--nodes', '2']],
+  'random-arbiter-change': [300, 20, ['--arbiter', 'changing', '--nodes', '2:4']],
   'random-copies': [1000, 40, ['--copies', '--arbiter', 'fence', '--nodes', '2']],
   'random-replicas': [300, 20, ['--replicas', '--nodes', '3']],
   'random-dependents': [300, 20, ['--dependents', '--arbiter', 'all']],
@@ -82,7 +83,7 @@ foreach name, seed : {'resume-short-lease': 188813, 'switchover-target-lost': 10
 endforeach
 # Rare combinations of faults in groups with `instances` or `with`, which must keep a working node in service.
 foreach name, seed : {'retry-beside-instance': 8478, 'retry-beside-failing-retry': 22647, 'dependent-without-interface': 52589,
-                      'check-beside-failed-dependent': 23403}
+                      'check-beside-failed-dependent': 23403, 'instance-with-failing-check': 71903}
   schedules += {name: ['--seeds', '@0@:@0@'.format(seed), '--availability', '--dependents', '--arbiter', 'all', '--nodes', '2:4']}
 endforeach
 foreach name, arguments : schedules

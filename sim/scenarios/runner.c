@@ -108,7 +108,8 @@ static const struct scenario *const scenario_tables[] = {
         scenarios_disk_full,      scenarios_slow_actions,   scenarios_replication,  scenarios_data_restore,
         scenarios_tuning,         scenarios_restart_cost,   scenarios_locks,        scenarios_replica_modes,
         scenarios_group_policies, scenarios_detach,         scenarios_maintenance,  scenarios_migration,
-        scenarios_freeze,         scenarios_mirrors,        scenarios_recovery,     scenarios_forced_quorum};
+        scenarios_freeze,         scenarios_mirrors,        scenarios_recovery,     scenarios_forced_quorum,
+        scenarios_planned};
 
 static struct world_config config_with_defaults(const struct scenario *what, uint64_t seed, FILE *trace)
 {

@@ -1,6 +1,8 @@
 /* Chooses and injects the random faults and operator commands of a schedule. */
 #include "schedule/schedule_internal.h"
 
+#include "world/arbiter_model.h"
+
 void schedule_issue_command(struct schedule *s, uint8_t by, enum cluster_command_type kind, uint8_t group,
                             uint8_t node, span duration)
 {
@@ -113,6 +115,8 @@ static void inject_machine_fault(struct schedule *s, uint8_t node)
 static bool may_lose_state(const struct schedule *s, uint8_t node)
 {
         return !s->lost_state && !world_is_powered(s->w, node) && schedule_is_quorum(s, s->c.nodes - 1U) &&
+               (!arbiter_model_is_changing(s->c.arbiter) ||
+                s->c.nodes > 2) &&                      /* no arbiter votes during a change */
                (!s->changes_members || s->c.nodes > 3); /* a majority must remain while one node is removed */
 }
 

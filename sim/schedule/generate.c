@@ -43,7 +43,8 @@ static bool supports_replication(const struct world_config *c)
 span schedule_min_tuned_timeout(const struct world_config *c)
 {
         bool slow = c->replicated || c->fence || c->watchdog.us || c->arbiter == &arbiter_disk ||
-                    c->arbiter == &arbiter_etcd || c->arbiter == &arbiter_fence;
+                    c->arbiter == &arbiter_etcd || c->arbiter == &arbiter_fence ||
+                    arbiter_model_is_changing(c->arbiter);
 
         return slow ? span_ms(500) : c->seed % 2 ? TUNING_TIMEOUT_MIN_AT_10_HZ : span_ms(60);
 }
@@ -105,7 +106,7 @@ struct world_config schedule_generate_world_config(const struct schedule_options
                 c.nodes = 2;
                 c.fence = true;
         }
-        if (c.arbiter == &arbiter_disk && c.nodes > DISK_NODES_MAX)
+        if ((c.arbiter == &arbiter_disk || arbiter_model_is_changing(c.arbiter)) && c.nodes > DISK_NODES_MAX)
                 c.nodes = DISK_NODES_MAX; /* the disk area has no room for more nodes */
         /* Placement constraints need at least three nodes, so that two survivors can run all groups. */
         if (c.groups == 3 && c.nodes >= 3 && !c.exclusive_data)

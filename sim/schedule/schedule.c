@@ -2,6 +2,7 @@
  * them, and checks that the cluster recovers. */
 #include "schedule/schedule_internal.h"
 
+#include "world/arbiter_change.h"
 #include "world/arbiter_model.h"
 
 #include <stdarg.h>
@@ -272,7 +273,7 @@ static void check_survivors_recover(struct schedule *s)
         /* Wait until all injected pauses and shutdowns have ended. */
         world_run(s->w, span_ms(s->c.exclusive_data ? 9000 : 2500));
         if (!schedule_is_quorum(s, count_nodes_up(s)) || may_failover_be_blocked(s) || is_etcd_unusable(s) ||
-            s->lost_state || s->changes_members)
+            s->lost_state || s->changes_members || arbiter_model_is_changing(s->c.arbiter))
                 return;
         if (!try_to_recover(s, 4) && schedule_is_quorum(s, count_nodes_up(s)) &&
             !is_database_blocked_anywhere(s) &&
@@ -468,6 +469,10 @@ static void run_fault_phase(struct schedule *s)
                                                NODE_NONE, SPAN_ZERO);
                         s->faults++;
                         world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 2) ? 100 : 1500)));
+                }
+                if (arbiter_model_is_changing(s->c.arbiter) && world_random(s->w, 2)) {
+                        world_change_arbiter_randomly(s->w);
+                        s->faults++;
                 }
                 if (s->detach)
                         detach_or_attach(s);

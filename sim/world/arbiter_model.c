@@ -8,14 +8,18 @@
 
 static const struct arbiter_model *const models[] = {&arbiter_none, &arbiter_ping, &arbiter_witness,
                                                      &arbiter_etcd, &arbiter_disk};
+/* The models that `--arbiter all` omits. */
+static const struct arbiter_model *const special_models[] = {&arbiter_fence, &arbiter_changing,
+                                                             &arbiter_changing_weak};
 
 const struct arbiter_model *arbiter_model_find(const char *name)
 {
         for (size_t i = 0; i < sizeof(models) / sizeof(models[0]); i++)
                 if (strcmp(models[i]->name, name) == 0)
                         return models[i];
-        if (strcmp(name, arbiter_fence.name) == 0)
-                return &arbiter_fence;
+        for (size_t i = 0; i < sizeof(special_models) / sizeof(special_models[0]); i++)
+                if (strcmp(special_models[i]->name, name) == 0)
+                        return special_models[i];
         return NULL;
 }
 
@@ -33,7 +37,8 @@ void arbiter_model_print_all(FILE *out)
 {
         for (size_t i = 0; i < sizeof(models) / sizeof(models[0]); i++)
                 fprintf(out, "%-10s %s\n", models[i]->name, models[i]->description);
-        fprintf(out, "%-10s %s\n", arbiter_fence.name, arbiter_fence.description);
+        for (size_t i = 0; i < sizeof(special_models) / sizeof(special_models[0]); i++)
+                fprintf(out, "%-10s %s\n", special_models[i]->name, special_models[i]->description);
 }
 
 void arbiter_model_schedule_event(struct world *w, span in, uint8_t node, uint32_t serial, void *data)
@@ -42,6 +47,7 @@ void arbiter_model_schedule_event(struct world *w, span in, uint8_t node, uint32
                              (struct sim_event){.type = SIM_EV_ARBITER,
                                                 .node = node,
                                                 .incarnation = w->machine[node].incarnation,
+                                                .link = w->acting_arbiter,
                                                 .serial = serial,
                                                 .data = data});
 }

@@ -72,6 +72,10 @@ extern const struct arbiter_model arbiter_disk; /* defined in disk_arbiter.c */
 
 extern const struct arbiter_model arbiter_fence; /* Works only with two nodes, so `--arbiter all` omits it. */
 
+/* Two arbiters, between which an operator changes (arbiter_change.h). Both are strong, or the first is weak. */
+extern const struct arbiter_model arbiter_changing, arbiter_changing_weak;
+bool arbiter_model_is_changing(const struct arbiter_model *model);
+
 /* Returns the model with this name, or NULL. arbiter_model_print_all() prints the names. */
 const struct arbiter_model *arbiter_model_find(const char *name);
 void arbiter_model_print_all(FILE *out);

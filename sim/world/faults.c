@@ -191,6 +191,15 @@ void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span l
         report_restarting(w, &w->machine[node], group, false);
 }
 
+void world_set_verification(struct world *w, uint8_t node, enum verification verification)
+{
+        struct cluster_event event = {.type = CLUSTER_EV_VERIFICATION};
+
+        for (size_t g = 0; g < WORLD_GROUPS_MAX; g++)
+                verification_add_to_masks(&event.verification, g, verification, false);
+        machine_process_event(w, &w->machine[node], &event);
+}
+
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded)
 {
         w->machine[node].degraded[group] = degraded;

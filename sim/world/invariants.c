@@ -230,9 +230,15 @@ static bool has_even_voter_count(const struct world *w, const struct document *d
         return !__builtin_parityll(voters) || (d->old_voters && !__builtin_parityll(d->old_voters));
 }
 
+static bool has_weak_arbiter(const struct world *w)
+{
+        return w->settings[0][0].arbiter == CLUSTER_ARBITER_WEAK ||
+               w->config.arbiter == &arbiter_changing_weak;
+}
+
 static bool uses_weak_arbiter(const struct world *w)
 {
-        if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK)
+        if (!has_weak_arbiter(w))
                 return false;
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (has_even_voter_count(w, &w->machine[i].disk.document) ||
@@ -284,7 +290,7 @@ void world_check_frozen_group_resume(struct world *w, const struct machine *m, u
                                             "a group that depends on its epoch resumes under another one",
                                             machine_index(w, m), NODE_NONE);
         /* With a weak arbiter, one side of a partition does not know what the other side has done. */
-        if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK && epoch_compare(w->served[g], epoch) > 0)
+        if (!has_weak_arbiter(w) && epoch_compare(w->served[g], epoch) > 0)
                 world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
                                             "a frozen group resumes after another node has served it",
                                             machine_index(w, m), NODE_NONE);

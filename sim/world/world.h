@@ -211,6 +211,8 @@ void world_fail_group(struct world *w, uint8_t node, uint8_t group);
 /* Simulates a local restart of the group's resources, and runs the simulation for `length` while the restart
  * lasts. */
 void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length);
+/* Makes the node's present core report this verification for all groups. */
+void world_set_verification(struct world *w, uint8_t node, enum verification verification);
 /* Sets whether a health check for the group fails on the node, so that other nodes are preferred. */
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded);
 /* Tells the running nodes that a cloud provider routes the group's addresses to `holder`. */

@@ -212,6 +212,7 @@ struct world {
         struct send_backlog send_backlog[WORLD_NODES_MAX][WORLD_NODES_MAX][WORLD_LINKS_MAX];
         span delay[WORLD_NODES_MAX][WORLD_NODES_MAX];
         void *arbiter_state;
+        uint8_t acting_arbiter; /* with two arbiters (arbiter_change.c), the one whose code is running */
         struct sim_database_group *databases; /* one per group with replicated data; NULL: no such group */
         /* Some node has used VARIANT_DEFAULT_REPLICA_MODES, which turns off asynchronous replicas,
          * never-promoted replicas and strict mode. The checks of replica_invariants.h then do not apply. */

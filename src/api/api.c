@@ -183,6 +183,16 @@ static void handle_simulate_request(struct api *api, struct api_client *c, const
                                  : json_pack("{s:b, s:o}", "ok", 1, "cases", cases));
 }
 
+static void handle_command_request(struct api *api, struct api_client *c, const struct request *r)
+{
+        if (api->hooks.on_command && request_is_command(r))
+                api->hooks.on_command(api->user, r, &c->peer);
+        struct api_reply *reply = create_pending_reply(c);
+        reply->api = request_is_command(r) ? api : NULL;
+        reply->command = *r;
+        api->hooks.command(api->user, r, reply);
+}
+
 /* Returns an error response if this client may not send the request, otherwise NULL. */
 static json_t *check_permission(const struct api *api, const struct api_client *c, const struct request *r)
 {
@@ -238,8 +248,8 @@ void api_handle_request(struct api *api, struct api_client *c, const char *line,
         }
         switch (r.type) {
         case REQUEST_STATUS:
-                api_client_send(c, json_pack("{s:b, s:o, s:i}", "ok", 1, "view", current_view_json(api),
-                                             "api", API_VERSION));
+                api_client_send(c, json_pack("{s:b, s:o, s:i, s:b}", "ok", 1, "view", current_view_json(api),
+                                             "api", API_VERSION, "takes_force", 1));
                 return;
         case REQUEST_CHECKS:
                 api_client_send(c,
@@ -259,10 +269,7 @@ void api_handle_request(struct api *api, struct api_client *c, const char *line,
                                           : api_error_response(API_ERROR_NOT_SUPPORTED,
                                                                "no director is configured on this node"));
                 return;
-        default:
-                if (api->hooks.on_command && request_is_command(&r))
-                        api->hooks.on_command(api->user, &r, &c->peer);
-                api->hooks.command(api->user, &r, create_pending_reply(c));
+        default: handle_command_request(api, c, &r);
         }
 }
 
@@ -282,8 +289,12 @@ static struct api_client *release_pending_reply(struct api_reply *reply)
 /* Sends `response`, and continues with the client's next request. Takes over the reference to `response`. */
 static void send_response(struct api_reply *reply, json_t *response)
 {
-        struct api_client *c = release_pending_reply(reply);
+        const char *error = json_string_value(json_object_get(response, "error"));
 
+        /* Without a client, the socket may have been closed and freed. */
+        if (error && reply->client && reply->api && reply->api->hooks.on_refusal)
+                reply->api->hooks.on_refusal(reply->api->user, &reply->command, error);
+        struct api_client *c = release_pending_reply(reply);
         if (!c) {
                 json_decref(response);
                 return;

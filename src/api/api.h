@@ -96,6 +96,8 @@ struct api_hooks {
         bool read_only;
         /* Called before the hook `command` to report which client sent the command. May be NULL. */
         void (*on_command)(void *user, const struct request *c, const struct peer_credentials *by);
+        /* Called when such a command is answered with an error. May be NULL. */
+        void (*on_refusal)(void *user, const struct request *c, const char *why);
 };
 
 /* Listens on `path`, replacing a stale socket. `hooks` is copied. `journal` may be NULL, and must otherwise

@@ -29,6 +29,8 @@ struct api_client {
 struct api_reply {
         struct api_client *client; /* NULL if the client has disconnected. */
         bool unchanged;
+        struct api *api; /* set only for a command, which is then in `command` */
+        struct request command;
 };
 
 /* Accepts the pending connection on `server`. Returns NULL on failure. */

@@ -54,6 +54,9 @@ static const char *const error_names[] = {
         [API_ERROR_LOCK_REFUSED] = "lock-refused",
         /* Manual: The program no longer holds the lock. */
         [API_ERROR_LOCK_LOST] = "lock-lost",
+        /* Manual: The command would stop a running group that no other node can start now. The member `force`
+         * overrides this. */
+        [API_ERROR_WOULD_STOP_GROUP] = "would-stop-group",
 };
 
 enum api_error api_error_from_errno(int error)

@@ -29,6 +29,7 @@ enum api_error {
         API_ERROR_LOCK_NOT_HELD,
         API_ERROR_LOCK_REFUSED,
         API_ERROR_LOCK_LOST,
+        API_ERROR_WOULD_STOP_GROUP,
 };
 
 /* Returns the generic API error code for a negative errno. */

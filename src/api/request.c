@@ -26,11 +26,12 @@ enum request_param {
         PARAM_ACCEPT_LOSS = 1U << 12,
         PARAM_OPERATION = 1U << 13,
         PARAM_RESOURCE = 1U << 14,
+        PARAM_FORCE = 1U << 15,
 };
 
-static const char *const param_names[] = {"group",  "node",  "for",         "text",      "on",
-                                          "follow", "count", "after",       "about",     "who",
-                                          "server", "all",   "accept_loss", "operation", "resource"};
+static const char *const param_names[] = {"group",       "node",      "for",      "text", "on",     "follow",
+                                          "count",       "after",     "about",    "who",  "server", "all",
+                                          "accept_loss", "operation", "resource", "force"};
 
 static const struct {
         const char *name;
@@ -41,11 +42,11 @@ static const struct {
         [REQUEST_WATCH] = {"watch", 0, 0},
         [REQUEST_EVENTS] = {"events", 0, PARAM_FOLLOW | PARAM_COUNT | PARAM_AFTER | PARAM_ALL},
         [REQUEST_EXPLAIN] = {"explain", PARAM_GROUP, 0},
-        [REQUEST_MOVE] = {"move", PARAM_GROUP, PARAM_NODE | PARAM_ACCEPT_LOSS | PARAM_WHO},
+        [REQUEST_MOVE] = {"move", PARAM_GROUP, PARAM_NODE | PARAM_ACCEPT_LOSS | PARAM_FORCE | PARAM_WHO},
         [REQUEST_STOP] = {"stop", PARAM_GROUP, PARAM_WHO},
         [REQUEST_START] = {"start", PARAM_GROUP, PARAM_WHO},
         [REQUEST_CLEAR] = {"clear", PARAM_GROUP, PARAM_WHO},
-        [REQUEST_STANDBY] = {"standby", PARAM_NODE, PARAM_FOR | PARAM_WHO},
+        [REQUEST_STANDBY] = {"standby", PARAM_NODE, PARAM_FOR | PARAM_FORCE | PARAM_WHO},
         [REQUEST_ONLINE] = {"online", PARAM_NODE, PARAM_WHO},
         [REQUEST_MAINTENANCE] = {"maintenance", PARAM_ON,
                                  PARAM_GROUP | PARAM_RESOURCE | PARAM_NODE | PARAM_FOR | PARAM_TEXT |
@@ -63,13 +64,13 @@ static const struct {
         [REQUEST_LVS] = {"lvs", 0, 0},
         [REQUEST_DRAIN] = {"drain", PARAM_SERVER, PARAM_WHO},
         [REQUEST_UNDRAIN] = {"undrain", PARAM_SERVER, PARAM_WHO},
-        [REQUEST_DRILL] = {"drill", PARAM_GROUP, PARAM_TEXT | PARAM_FOR | PARAM_WHO},
+        [REQUEST_DRILL] = {"drill", PARAM_GROUP, PARAM_TEXT | PARAM_FOR | PARAM_FORCE | PARAM_WHO},
         [REQUEST_UNLOCK] = {"unlock", PARAM_GROUP, 0},
         [REQUEST_SIMULATE] = {"foresee", 0, PARAM_GROUP | PARAM_NODE},
         [REQUEST_DETACH] = {"detach", 0, 0},
         [REQUEST_DATABASE] = {"database", PARAM_GROUP | PARAM_OPERATION,
                               PARAM_NODE | PARAM_FOR | PARAM_ACCEPT_LOSS},
-        [REQUEST_ADMIN] = {"admin", PARAM_OPERATION, PARAM_FOR},
+        [REQUEST_ADMIN] = {"admin", PARAM_OPERATION, PARAM_FOR | PARAM_ABOUT},
 };
 
 static int find_request_type(const char *name)
@@ -185,6 +186,7 @@ static const char *parse_param(enum request_param part, const json_t *value, str
         case PARAM_FOLLOW: return parse_bool(value, &r->follow);
         case PARAM_ALL: return parse_bool(value, &r->all);
         case PARAM_ACCEPT_LOSS: return parse_bool(value, &r->accept_loss);
+        case PARAM_FORCE: return parse_bool(value, &r->force);
         case PARAM_COUNT: return parse_count(value, &r->count);
         case PARAM_AFTER: return parse_event_number(value, &r->after);
         case PARAM_ABOUT: return parse_monitored_object(value, r->about, sizeof(r->about));
@@ -322,7 +324,8 @@ void request_describe(const struct request *r, char *text, size_t size)
                                r->type == REQUEST_MAINTENANCE ? (r->on ? "on" : "off") : "",
                                r->server,
                                r->about,
-                               r->accept_loss ? "--accept-loss" : ""};
+                               r->accept_loss ? "--accept-loss" : "",
+                               r->force ? "--force" : ""};
         char duration[SPAN_TEXT_SIZE];
         size_t n = text_format(text, size, "%s", request_types[r->type].name);
 

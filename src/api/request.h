@@ -74,7 +74,8 @@ struct request {
         /* For move: use the target node's copy of the data, and accept the loss of any writes that this copy
          * lacks. */
         bool accept_loss;
-        int count; /* For the request `events`: the maximum number of events to return. */
+        bool force; /* For move, standby and drill: proceed although an outage is predicted. */
+        int count;  /* For the request `events`: the maximum number of events to return. */
         /* For the request `events`: return only events whose sequence number is higher than this. */
         uint64_t after;
 };

@@ -142,6 +142,9 @@ struct view_group {
         char state[16]; /* started, starting, stopping, stopped, failed or blocked. */
         char code[VIEW_CODE_SIZE];
         char text[352]; /* The reason why the group is not started, and the command that fixes it; or "". */
+        /* For a started group, whether its resources are up and its checks have passed: passed, pending or failed.
+         * Otherwise "". */
+        char verification[8];
         char node[NAME_SIZE]; /* The node to which the group is assigned, or "". */
         char epoch[24]; /* Identifies the current assignment of the group to its owner: "TERM.N", or "". */
         /* UTC time at which the group started on its owner; 0 if it is not started or the time is unknown. */

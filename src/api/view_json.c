@@ -188,6 +188,8 @@ static void add_group_json(json_t *groups, const struct view_group *g)
         set_member(group, "age_us", json_integer(g->age_us));
         set_text(group, "code", g->code);
         set_text(group, "text", g->text);
+        if (g->verification[0])
+                set_text(group, "verification", g->verification);
         set_text(group, "failed_on", g->failed_on);
         set_text(group, "failure", g->failure);
         if (g->running_on[0])
@@ -474,6 +476,7 @@ static void group_from_json(const json_t *group, struct view_group *g)
         g->since_us = json_get_integer_or(group, "since_us", 0);
         g->age_us = json_get_integer_or(group, "age_us", -1);
         GET_STRING(group, "text", g->text);
+        GET_STRING(group, "verification", g->verification);
         GET_STRING(group, "failed_on", g->failed_on);
         const json_t *drill = json_object_get(group, "drill");
         g->drill.since_us = json_get_integer_or(drill, "since_us", 0);

@@ -164,6 +164,16 @@ bool text_list_contains(const char *list, const char *word)
         return false;
 }
 
+bool text_has_word(const char *words, const char *word)
+{
+        size_t n = strlen(word);
+
+        for (const char *at = words; n && (at = strstr(at, word)); at += n)
+                if ((at == words || at[-1] == ' ') && (at[n] == '\0' || at[n] == ' '))
+                        return true;
+        return false;
+}
+
 bool text_is_valid_name(const char *text)
 {
         if (!isalnum((unsigned char)text[0]))

@@ -34,6 +34,8 @@ void text_print_sanitized(FILE *to, const char *text);
 
 /* Returns true if a comma-separated list such as "rw,noatime" contains `word`. */
 bool text_list_contains(const char *list, const char *word);
+/* Returns true if a list of words that are separated by spaces contains `word`. */
+bool text_has_word(const char *words, const char *word);
 
 /* Returns true if the string is a valid name for a node, group, cluster or resource. A name consists of
  * letters, digits, '.', '_' and '-', and begins with a letter or digit. */

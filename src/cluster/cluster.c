@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "cluster/freeze/freeze.h"
+#include "cluster/placement/planned.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -60,8 +61,10 @@ uint32_t cluster_membership_digest(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
         uint32_t founders = d->version.n ? d->members : c->settings->members;
+        uint32_t arbiter = d->arbiter.state == DOCUMENT_ARBITER_UNRECORDED ? c->settings->arbiter_id
+                                                                           : d->arbiter.first_id;
 
-        return founders ^ c->settings->arbiter_id * 2654435761U;
+        return founders ^ arbiter * 2654435761U;
 }
 
 static bool member_name_matches(const struct cluster *c, uint8_t node)
@@ -427,6 +430,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
         case CLUSTER_EV_FENCED: fencing_on_result(c, event); break;
         case CLUSTER_EV_LOCK_REQUEST: lock_set_requested(c, event->text, event->yes); break;
         case CLUSTER_EV_PROVIDER_HOLDER: eligibility_set_provider_holder(c, event->group, event->node); break;
+        case CLUSTER_EV_VERIFICATION: planned_set_verification(c, &event->verification); break;
         case CLUSTER_EV_PENALTY:
                 if (event->penalty < c->penalty)
                         c->penalty_lowered_at = c->now;

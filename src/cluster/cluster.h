@@ -162,6 +162,8 @@ enum cluster_event_type {
         /* `node` is the node to which a cloud provider was last known to route all addresses of `group`, or
          * NODE_NONE. The event may be repeated. */
         CLUSTER_EV_PROVIDER_HOLDER,
+        /* Reports the verification of all groups on this node, in `verification`. */
+        CLUSTER_EV_VERIFICATION,
         /* `wait` is the time after the end of a lease within which the watchdog resets this node; 0: the
          * watchdog is not armed. */
         CLUSTER_EV_WATCHDOG,
@@ -238,8 +240,9 @@ struct cluster_event {
         /* CLUSTER_EV_REPLICA_STATE: the revision of the instructions under which the replica is settled (struct
          * replica_report); 0 if it is not. */
         uint32_t settled_revision;
-        struct primary_report primary_report; /* for CLUSTER_EV_PRIMARY_REPORT */
-        const char *text;                     /* explanation for operators; may be NULL */
+        struct primary_report primary_report;   /* for CLUSTER_EV_PRIMARY_REPORT */
+        struct verification_masks verification; /* for CLUSTER_EV_VERIFICATION */
+        const char *text;                       /* explanation for operators; may be NULL */
 };
 
 enum cluster_action_type {
@@ -275,6 +278,9 @@ struct cluster_action {
         bool probe;
         /* For ACTION_START: resume the group, which was frozen under an earlier epoch (rule 43) */
         bool parked;
+        /* For ACTION_START: the former owner can take the group back, so a failure before the group is verified
+         * is final, without a restart on this node. */
+        bool trial;
         /* For ACTION_STOP: remove the virtual IPs and report CLUSTER_EV_RELEASED before stopping the other
          * resources (rule 45). */
         bool release_early;
@@ -335,6 +341,7 @@ enum command_error {
         COMMAND_ERR_OLD_RELEASE,       /* a node runs an older release that does not support the command */
         COMMAND_ERR_NO_DATA,           /* that node has no data for the group */
         COMMAND_ERR_LOCK_NOT_HELD,     /* no program holds that lock */
+        COMMAND_ERR_OUTAGE,            /* a checked command would stop a running group */
 };
 
 struct completed_command {
@@ -566,6 +573,14 @@ enum fence_state cluster_fence_state(const struct cluster *c, uint8_t node);
  * replicated state. Returns 0 if the node's watchdog is not armed. */
 span cluster_watchdog_timeout(const struct cluster *c, uint8_t node);
 bool cluster_config_differs(const struct cluster *c, uint8_t node);
+/* Asks the leader, if this node is the leader, to record the arbiter in the replicated state. Returns whether the
+ * record is committed and on this node's disk. No configuration file may name another arbiter until that is true
+ * on all nodes. */
+bool cluster_record_arbiter(struct cluster *c, instant now);
+/* Returns whether the releases of all voters support that record. */
+bool cluster_can_record_arbiter(const struct cluster *c);
+/* Returns whether no arbiter votes for this node, because the configured one is not in effect yet. */
+bool cluster_is_changing_arbiter(const struct cluster *c);
 /* Returns the type of arbiter that has a vote now. It is CLUSTER_ARBITER_ABSENT while the number of voters is
  * odd. */
 enum cluster_arbiter_type cluster_get_arbiter_type(const struct cluster *c);
@@ -586,6 +601,7 @@ struct quorum_status {
         /* an arbiter that prevents split brain is in use (witness, disk, etcd or fence) */
         bool arbiter_strong;
         bool arbiter_present;        /* the strong arbiter's vote is available */
+        bool arbiter_changing;       /* see cluster_is_changing_arbiter() */
         bool arbiter_lost;           /* the strong arbiter has lost its state */
         bool arbiter_outdated;       /* the strong arbiter's state was restored from an old copy */
         instant arbiter_answered;    /* time of the strong arbiter's last reply; LONG_AGO: none yet */

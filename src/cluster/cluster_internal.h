@@ -161,6 +161,12 @@ bool arbiter_is_split_brain_possible(const struct cluster *c);
  * elections and commits), it also stands in for voters that cannot write their state file. */
 bool arbiter_weak_vote_counts(const struct cluster *c, uint64_t set, span silence, bool votes);
 
+/* arbiter/arbiter_change.c */
+void arbiter_record_if_requested(struct cluster *c);
+/* Takes the next step toward the configured arbiter, which all voters must have in their files. Returns false if
+ * it is too early for that. */
+bool arbiter_take_change_step(struct cluster *c, bool all_voters_saved_last_step);
+
 /* arbiter/strong_arbiter.c */
 static inline bool arbiter_is_strong(const struct cluster *c)
 {
@@ -242,6 +248,8 @@ void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement
 void leader_update_members(struct cluster *c);
 /* Tries to raise the feature level to `level`. Returns false if a node is offline or does not support it. */
 bool leader_require_feature_level(struct cluster *c, uint8_t level);
+/* Raises the feature level without asking whether the nodes support it. */
+void leader_raise_feature_level(struct cluster *c, uint8_t level);
 struct group_report ownership_build_report(const struct cluster *c, uint8_t group);
 /* placement/assignment.c */
 /* Returns the group's entry in the replicated state, adding it if necessary, or NULL if it cannot be
@@ -511,6 +519,11 @@ void unconfigured_fill_message(const struct cluster *c, struct message *m);
 /* command.c */
 void cluster_enqueue_command(struct cluster *c, const struct cluster_command *order);
 void cluster_process_commands(struct cluster *c);
+/* Returns whether this node's oldest command may go to the leader. */
+bool command_is_ready(const struct cluster *c);
+/* Returns the node to which `haven move` would take the group, or NODE_NONE if the move is impossible. `node` is
+ * the node that the operator has named, or NODE_NONE. */
+uint8_t command_resolve_move_target(const struct cluster *c, uint8_t g, uint8_t node);
 void cluster_receive_command(struct cluster *c, uint8_t from, const struct message *m);
 
 /* consensus/shutdown.c */

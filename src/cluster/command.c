@@ -2,6 +2,7 @@
  * reported when a quorum has stored the change. */
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
+#include "cluster/placement/planned.h"
 
 #define COMMAND_TIMEOUT_S 5 /* seconds to wait for a leader and its reply */
 
@@ -13,7 +14,7 @@ static void complete_command(struct cluster *c, uint8_t i, enum command_error er
                 return; /* The output of this step is full, so the result is reported in a later step. */
         output->completed[output->completed_count++] =
                 (struct completed_command){.id = c->command[i].id, .error = error};
-        c->command_applied = false;
+        c->command_applied = c->command_predicted = false;
         for (uint8_t j = i; j + 1 < c->command_count; j++) {
                 c->command[j] = c->command[j + 1];
                 c->command_deadline[j] = c->command_deadline[j + 1];
@@ -84,13 +85,22 @@ static void set_move_target(struct cluster *c, uint8_t g, uint8_t node)
         }
 }
 
-static enum command_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
+uint8_t command_resolve_move_target(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct assignment *a = group_assignment(c, g);
         uint8_t to = node != NODE_NONE ? node : choose_move_target(c, g, a ? a->owner : NODE_NONE);
 
-        if (!a || to == NODE_NONE || c->settings->group[g].everywhere || maintenance_is_suspended(c, g) ||
-            !can_colocated_groups_run_on(c, g, to, true))
+        if (!a || to >= c->settings->node_count || c->settings->group[g].everywhere ||
+            maintenance_is_suspended(c, g) || !can_colocated_groups_run_on(c, g, to, true))
+                return NODE_NONE;
+        return to;
+}
+
+static enum command_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
+{
+        uint8_t to = command_resolve_move_target(c, g, node);
+
+        if (to == NODE_NONE)
                 return COMMAND_ERR_NOT_POSSIBLE;
         set_move_target(c, g, to);
         return COMMAND_OK;
@@ -160,6 +170,12 @@ static enum command_error apply_maintenance(struct cluster *c, const struct clus
 
 static enum command_error apply_command(struct cluster *c, const struct cluster_command *o)
 {
+        /* The sender has made the same prediction, but did not know of simultaneous commands on other nodes. */
+        struct planned_obstacle obstacle =
+                o->checked ? planned_predict_command(c, o) : (struct planned_obstacle){0};
+
+        if (obstacle.groups && !obstacle.temporary)
+                return COMMAND_ERR_OUTAGE;
         switch (o->type) {
         case COMMAND_MOVE:
         case COMMAND_STOP:
@@ -238,22 +254,50 @@ static void process_local_command(struct cluster *c)
                 complete_command(c, 0, COMMAND_OK);
 }
 
+static void renew_command_deadlines(struct cluster *c)
+{
+        for (uint8_t i = 0; i < c->command_count; i++)
+                c->command_deadline[i] = instant_add(c->now, span_s(COMMAND_TIMEOUT_S));
+}
+
+bool command_is_ready(const struct cluster *c)
+{
+        return c->command_count && (!c->command[0].checked || c->command_predicted);
+}
+
+/* Holds a checked command back while its obstacle may end, and refuses it if the obstacle remains. This happens
+ * on the sender, so that a refused command never reaches the leader, which may also be of an older release. */
+static void predict_oldest_command(struct cluster *c)
+{
+        if (!cluster_has_lease(c, c->now))
+                return;
+        struct planned_obstacle obstacle = planned_predict_command(c, &c->command[0]);
+        if (obstacle.groups && obstacle.temporary && instant_before(c->now, c->command_deadline[0]))
+                return;
+        renew_command_deadlines(c);
+        c->changed = true;
+        if (obstacle.groups)
+                complete_command(c, 0, COMMAND_ERR_OUTAGE);
+        else
+                c->command_predicted = true;
+}
+
 static void expire_oldest_command(struct cluster *c)
 {
         enum command_error error;
 
-        if (!forced_quorum_confirm_off(c, &c->command[0], &error)) {
+        if (forced_quorum_confirm_off(c, &c->command[0], &error))
+                renew_command_deadlines(c);
+        else
                 complete_command(c, 0, error);
-                return;
-        }
-        for (uint8_t i = 0; i < c->command_count; i++)
-                c->command_deadline[i] = instant_add(c->now, span_s(COMMAND_TIMEOUT_S));
 }
 
 void cluster_process_commands(struct cluster *c)
 {
         forced_quorum_update(c);
-        if (c->command_count)
+        if (c->command_count && !command_is_ready(c))
+                predict_oldest_command(c);
+        if (command_is_ready(c))
                 process_local_command(c);
         while (c->command_count && instant_reached(c->now, c->command_deadline[0]) &&
                c->output->completed_count < CLUSTER_PENDING_COMMANDS_MAX)

@@ -162,6 +162,21 @@ struct document_timing {
  * so they may need a shorter interval than the real one. */
 span document_legacy_heartbeat_interval(const struct document_timing *t);
 
+enum document_arbiter_state {
+        DOCUMENT_ARBITER_UNRECORDED, /* each node's configuration determines the arbiter */
+        DOCUMENT_ARBITER_VOTES,
+        DOCUMENT_ARBITER_WITHDRAWN, /* no arbiter votes, because the cluster is changing to another */
+        DOCUMENT_ARBITER_STATE_COUNT
+};
+
+/* The arbiter of a cluster that has changed it, or prepared to, while running (rule 49). Requires
+ * FEATURE_RECOVERY. */
+struct document_arbiter {
+        enum document_arbiter_state state;
+        uint32_t id;       /* cluster_settings.arbiter_id of the arbiter that votes or last voted */
+        uint32_t first_id; /* the first recorded `id`, which stays in the membership digest */
+};
+
 struct document {
         struct version version;
         /* Digest of the node list with which the cluster was created. Equal digests mean that two nodes use
@@ -174,6 +189,7 @@ struct document {
         /* The cluster was created without a configured heartbeat timing. It tunes the timing automatically
          * (timing/delay_stats.h) for as long as the configuration sets none. */
         bool auto_tuning;
+        struct document_arbiter arbiter;
         bool maintenance;
         span maintenance_left; /* remaining time; 0: until an operator ends it */
         /* The voters; bit i stands for member i. During a change, decisions need a majority of both
@@ -229,7 +245,7 @@ uint8_t release_max_feature_level(void);
  * the cluster's level. */
 #define FEATURE_FREEZE 7
 /* Feature level for the recovery rules that all nodes must apply alike, such as the handover of the
- * synchronous role. Like freezing, they do not raise the cluster's level. */
+ * synchronous role. Like freezing, they do not raise the cluster's level. A change of the arbiter does. */
 #define FEATURE_RECOVERY 8
 #define FEATURE_NEWEST   FEATURE_RECOVERY
 

@@ -286,6 +286,16 @@ static void decode_voters(struct reader *r, struct document *d)
         fail_unless(r, d->voters != 0 && ((d->voters | d->old_voters) & ~members) == 0);
 }
 
+static void decode_arbiter(struct reader *r, struct document_arbiter *a)
+{
+        uint8_t state = reader_get_u8(r);
+
+        fail_unless(r, state != DOCUMENT_ARBITER_UNRECORDED && state < DOCUMENT_ARBITER_STATE_COUNT);
+        a->state = (enum document_arbiter_state)state;
+        a->id = reader_get_u32(r);
+        a->first_id = reader_get_u32(r);
+}
+
 static void decode_document_field(enum document_field tag, struct reader *r, struct document *d)
 {
         switch (tag) {
@@ -303,6 +313,7 @@ static void decode_document_field(enum document_field tag, struct reader *r, str
         case DOCUMENT_FIELD_VOTERS: decode_voters(r, d); break;
         case DOCUMENT_FIELD_RETRANSMIT_TIMING: decode_retransmit_timing(r, &d->timing); break;
         case DOCUMENT_FIELD_AUTO_TUNING: d->auto_tuning = true; break;
+        case DOCUMENT_FIELD_ARBITER: decode_arbiter(r, &d->arbiter); break;
         case DOCUMENT_FIELD_COUNT: break;
         }
 }

@@ -204,6 +204,16 @@ static void put_voters(struct writer *w, const struct document *d)
         writer_end_part(w, content);
 }
 
+static void put_arbiter(struct writer *w, const struct document_arbiter *a)
+{
+        uint8_t *content = writer_begin_field(w, DOCUMENT_FIELD_ARBITER);
+
+        writer_put_u8(w, (uint8_t)a->state);
+        writer_put_u32(w, a->id);
+        writer_put_u32(w, a->first_id);
+        writer_end_part(w, content);
+}
+
 static void put_document_fields(struct writer *w, const struct document *d)
 {
         if (d->maintenance)
@@ -221,6 +231,8 @@ static void put_document_fields(struct writer *w, const struct document *d)
                 put_timing_field(w, DOCUMENT_FIELD_RETRANSMIT_TIMING, d->timing.heartbeat, &d->timing);
         if (d->auto_tuning)
                 writer_end_part(w, writer_begin_field(w, DOCUMENT_FIELD_AUTO_TUNING));
+        if (d->arbiter.state != DOCUMENT_ARBITER_UNRECORDED)
+                put_arbiter(w, &d->arbiter);
 }
 
 int document_encode(const struct document *d, uint8_t *bytes, size_t size)

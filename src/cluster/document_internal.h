@@ -32,6 +32,7 @@ enum document_field {
          * document_needs_retransmission(). */
         DOCUMENT_FIELD_RETRANSMIT_TIMING,
         DOCUMENT_FIELD_AUTO_TUNING, /* a flag without content */
+        DOCUMENT_FIELD_ARBITER,     /* state u8, id u32, first_id u32; requires FEATURE_RECOVERY */
         DOCUMENT_FIELD_COUNT
 };
 

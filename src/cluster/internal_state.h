@@ -101,6 +101,11 @@ struct group_ownership {
         bool files_missing;
         uint8_t partial; /* this and `links_down` are from the last CLUSTER_EV_ELIGIBILITY */
         bool links_down;
+        enum verification verification;
+        bool pinned;
+        /* The node that is handing the group over to this node under the epoch `handed_over`. */
+        uint8_t source;
+        struct epoch handed_over;
         /* Resources of the group are being restarted on this node (CLUSTER_EV_RESTARTING). */
         bool restarting;
         bool announces_restart; /* a local restart of the group is being reported to the other nodes */
@@ -335,7 +340,8 @@ struct cluster {
         struct cluster_command command[CLUSTER_PENDING_COMMANDS_MAX];
         instant command_deadline[CLUSTER_PENDING_COMMANDS_MAX];
         uint8_t command_count;
-        bool command_applied; /* as the leader, this node has applied command[0] */
+        bool command_predicted; /* command[0] would stop no group, as far as this node knows */
+        bool command_applied;   /* as the leader, this node has applied command[0] */
         /* command[0] is complete once this version of the replicated state is committed. */
         struct version command_version;
         /* On the leader: when the countdown of each node's standby period (`standby_left`) began. */
@@ -349,6 +355,7 @@ struct cluster {
         struct version timing_version;
         uint64_t timing_known; /* bit i: node i has `timing_version` committed and on disk */
         instant timing_common; /* since when all voters have had `timing_version`; INSTANT_NEVER: not yet */
+        instant record_arbiter_until; /* the end of a request from cluster_record_arbiter() */
         /* Since when a change of the heartbeat timing or of the voters has been postponed; INSTANT_LONG_AGO
          * if none is. */
         instant deferred_since;

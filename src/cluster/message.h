@@ -147,10 +147,35 @@ enum freeze_phase {
         FREEZE_PHASE_COUNT
 };
 
-/* A node's report on one group. */
+/* Whether a node has shown that it can serve a group (placement/planned.h). On a node that runs the group, the
+ * evidence is that the resources are up and the group's checks have passed. On any other node, it is that the
+ * node's checks and the group's readiness checks have passed. A higher value is worse. */
+enum verification { VERIFICATION_PASSED, VERIFICATION_PENDING, VERIFICATION_FAILED };
+
+/* The fields `verification` and `pinned` of struct group_report for all groups, with one bit per group. */
+struct verification_masks {
+        uint64_t pending, failed, pinned;
+};
+
+static inline enum verification verification_from_masks(const struct verification_masks *m, size_t group)
+{
+        return m->failed >> group & 1    ? VERIFICATION_FAILED
+               : m->pending >> group & 1 ? VERIFICATION_PENDING
+                                         : VERIFICATION_PASSED;
+}
+
+static inline void verification_add_to_masks(struct verification_masks *m, size_t group, enum verification v,
+                                             bool pinned)
+{
+        m->pending |= (uint64_t)(v == VERIFICATION_PENDING) << group;
+        m->failed |= (uint64_t)(v == VERIFICATION_FAILED) << group;
+        m->pinned |= (uint64_t)pinned << group;
+}
+
 /* In group_report.partial: the node would be degraded even with all interfaces. */
 #define PARTIAL_DEGRADED 0x80
 
+/* A node's report on one group. */
 struct group_report {
         uint32_t group; /* text_hash() of the group's name */
         enum ownership_state state;
@@ -173,6 +198,9 @@ struct group_report {
         /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */
         struct epoch migration_epoch;
         enum freeze_phase freeze;
+        enum verification verification; /* always VERIFICATION_PASSED from an older release */
+        /* The group runs on that node, and a switchover would do harm now, for example to a long database write. */
+        bool pinned;
 };
 
 /* The types of operator commands, which a node forwards to the leader. */
@@ -211,6 +239,7 @@ struct cluster_command {
         /* For COMMAND_CONFIRM_OFF, the seconds since 2020, which order the forced quorums of different nodes
          * (rule 48). If this is 0, the command needs a leader. The value is not sent to other nodes. */
         uint32_t wall_clock_s;
+        bool checked; /* refuse the command if it would stop a running group (placement/planned.h) */
 };
 
 static inline bool command_is_scoped_maintenance(enum cluster_command_type kind)

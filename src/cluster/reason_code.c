@@ -272,7 +272,12 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @event config: A new heartbeat interval or failure timeout is being applied or has taken
          * effect. */
         [CODE_TIMING_CHANGED] = "timing-changed",
-        /* Manual: @event config: The configuration was reloaded. */
+        /* Manual: @event config: The configured arbiter has replaced the former one. */
+        [CODE_ARBITER_CHANGED] = "arbiter-changed",
+        /* Manual: @arbiter: No arbiter votes, because a change of the arbiter is not complete. */
+        [CODE_ARBITER_CHANGING] = "arbiter-changing",
+        /* Manual: @event config: The configuration was reloaded. The text lists the first changes. After
+         * `haven apply`, it also names the version and its author. */
         [CODE_CONFIG_RELOADED] = "config-reloaded",
         /* Manual: @event config: The configuration file has a change that cannot be applied to the running
          * groups, such as the removal of a running group. The previous configuration stays in effect.
@@ -325,6 +330,8 @@ static const char *const code_names[CODE_COUNT] = {
         [CODE_PROBLEM_CLEARED] = "problem-cleared",
         /* Manual: @event order: A user has issued a command. The text names the user and the command. */
         [CODE_COMMAND_RECEIVED] = "command-received",
+        /* Manual: @event order: A command was refused or has failed. The text gives the reason. */
+        [CODE_COMMAND_REFUSED] = "command-refused",
         /* Manual: @event order: The node is in standby. */
         [CODE_STANDBY_STARTED] = "standby-started",
         /* Manual: @event order: The node is no longer in standby. */

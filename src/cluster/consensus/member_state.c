@@ -40,7 +40,7 @@ static uint8_t common_feature_level(const struct cluster *c)
         return level;
 }
 
-static void raise_feature_level(struct cluster *c, uint8_t level)
+void leader_raise_feature_level(struct cluster *c, uint8_t level)
 {
         if (level <= c->state.document.feature_level)
                 return;
@@ -54,7 +54,7 @@ static void raise_feature_level(struct cluster *c, uint8_t level)
 bool leader_require_feature_level(struct cluster *c, uint8_t level)
 {
         if (common_feature_level(c) >= level)
-                raise_feature_level(c, level);
+                leader_raise_feature_level(c, level);
         return c->state.document.feature_level >= level;
 }
 
@@ -171,7 +171,7 @@ void leader_update_members(struct cluster *c)
         uint8_t common = common_feature_level(c);
 
         if (common)
-                raise_feature_level(c, required_feature_level(c, common));
+                leader_raise_feature_level(c, required_feature_level(c, common));
         membership_update_as_leader(c);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct member *m = &c->state.document.member[i];

@@ -1,4 +1,4 @@
-/* Changes of the voters and of the timing, which are part of the replicated state (docs/internals/rules.md,
+/* Changes of the voters, the arbiter and the timing, which are part of the replicated state (docs/internals/rules.md,
  * rule 26).
  *
  * A configuration file only proposes values. When the voters are online and have the same file, the leader
@@ -339,10 +339,28 @@ static bool advance_voter_change(struct cluster *c)
         return true;
 }
 
+/* Returns false if the arbiter needs no change. The timing does not change meanwhile, so both kinds of steps share
+ * the record of which voters have saved the last one. */
+static bool advance_arbiter_change(struct cluster *c)
+{
+        uint8_t node;
+
+        if (!cluster_is_changing_arbiter(c))
+                return false;
+        const char *why = find_config_change_blocker(c, voters_all(c), &node);
+        if (why)
+                log_deferred_change(c, why, node, "the arbiter");
+        else if (arbiter_take_change_step(c, all_voters_saved_timing_change(c)))
+                reset_timing_change_acks(c);
+        return true;
+}
+
 void membership_update_as_leader(struct cluster *c)
 {
-        /* The voters change before the timing, so only one deferred change is logged at a time. */
-        if (!advance_voter_change(c) && !c->edited)
+        arbiter_record_if_requested(c);
+        /* One thing changes at a time. The voters come first, so that a pair that is getting a third node never
+         * uses the default arbiter of the new file, which is weak. */
+        if (!advance_voter_change(c) && !c->edited && !advance_arbiter_change(c))
                 advance_timing_change(c);
 }
 

@@ -211,7 +211,7 @@ static void attach_command_or_result(struct cluster *c, uint8_t to, struct messa
 {
         struct peer *p = &c->peer[to];
 
-        bool known = c->command_count &&
+        bool known = command_is_ready(c) &&
                      (c->command[0].type != COMMAND_ACCEPT_LOSS || replication_is_supported(c));
 
         if (known && command_is_scoped_maintenance(c->command[0].type))

@@ -37,7 +37,8 @@ uint64_t voters_all(const struct cluster *c)
 
 static bool has_arbiter(const struct cluster *c, uint64_t set)
 {
-        return c->settings->arbiter != CLUSTER_ARBITER_ABSENT && !__builtin_parityll(set);
+        return c->settings->arbiter != CLUSTER_ARBITER_ABSENT && !__builtin_parityll(set) &&
+               !cluster_is_changing_arbiter(c);
 }
 
 enum cluster_arbiter_type arbiter_active_type(const struct cluster *c)

@@ -14,6 +14,7 @@
 #include "cluster/groups/policies.h"
 
 #include "cluster/freeze/freeze.h"
+#include "cluster/placement/planned.h"
 #include "cluster/placement/retry.h"
 
 #include <assert.h>
@@ -115,6 +116,8 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .start_failed = t->state == OWNERSHIP_STARTED ? t->announces_restart : t->start_failed,
                 .refused = t->refused,
                 .freeze = freeze_reported_phase(c, g),
+                .verification = t->verification,
+                .pinned = t->pinned,
                 .migration = phase,
                 .migration_epoch = phase ? t->migration.record.epoch : (struct epoch){0}};
 }
@@ -309,6 +312,10 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
         struct group_ownership *t = &c->ownership[g];
         const char *obstacle = ownership_start_blocked_reason(c, g, a);
 
+        if (a->from != NODE_NONE) {
+                t->source = a->from;
+                t->handed_over = t->epoch;
+        }
         /* No operator is needed if the old owner is online and is handing the group over. */
         if (obstacle && (a->from == NODE_NONE || !peer_is_online(c, a->from)))
                 log_start_blocked(c, g, a, obstacle);
@@ -344,7 +351,9 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
         replication_init_primary(c, g);
         /* Probe the addresses first, because another host may be using them. This is unnecessary in a
          * switchover whose old owner has confirmed its stop. */
-        cluster_add_action(c, ACTION_START, g, t->epoch, !handed_over)->parked = parked;
+        struct cluster_action *start = cluster_add_action(c, ACTION_START, g, t->epoch, !handed_over);
+        start->parked = parked;
+        start->trial = epoch_equal(t->handed_over, t->epoch) && planned_start_is_trial(c, g, t->source);
 }
 
 void ownership_start_group(struct cluster *c, uint8_t g, struct epoch epoch)
@@ -395,6 +404,13 @@ static void hand_over_group(struct cluster *c, uint8_t g, const struct assignmen
                 begin_stop(c, g, why)->release_early = freeze_may_release_before_stop(c, g, a);
 }
 
+/* The leader may have ordered the move before it learned that the promotion had begun. */
+static bool must_finish_promotion(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        return a->owner != NODE_NONE && !c->leaving && !c->ownership[g].degraded &&
+               planned_is_promotion_in_progress(c, g, c->settings->self);
+}
+
 static void update_held_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_ownership *t = &c->ownership[g];
@@ -412,7 +428,7 @@ static void update_held_group(struct cluster *c, uint8_t g, const struct assignm
         else if (claim.is_source && version_equal(c->committed.version, c->state.document.version) &&
                  (t->state == OWNERSHIP_FAILED ||
                   (is_new_owner_ready(c, a, g) && !ownership_awaits_dependents(c, g) &&
-                   !migration_keeps_source_running(c, g))))
+                   !migration_keeps_source_running(c, g) && !must_finish_promotion(c, g, a))))
                 hand_over_group(c, g, a);
         else if (migration_target_may_finish_start(c, g))
                 try_start_group(c, g, a);

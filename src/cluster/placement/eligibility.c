@@ -1,5 +1,6 @@
 /* Determines each node's eligibility for each group, which is the input for placement (placement.h). */
 #include "cluster/cluster_internal.h"
+#include "cluster/placement/planned.h"
 #include "cluster/placement/retry.h"
 
 /* Returns whether the node is online. This node always is. A peer is online if, within the failure timeout,
@@ -193,7 +194,11 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                                                    ? cluster_group_report(c, i, g).partial
                                                    : 0;
                         q->stable[g] |=
-                                (uint64_t)(is_stable_for_failback(c, group, i) && !is_flapping(c, g, i)) << i;
+                                (uint64_t)(is_stable_for_failback(c, group, i) && !is_flapping(c, g, i) &&
+                                           planned_verification_on_node(c, g, i) == VERIFICATION_PASSED)
+                                << i;
                 }
+                if (planned_is_pinned(c, g))
+                        q->stable[g] = 0;
         }
 }

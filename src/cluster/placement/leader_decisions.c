@@ -8,6 +8,7 @@
 #include "cluster/groups/maintenance.h"
 #include "cluster/groups/policies.h"
 #include "cluster/placement/assignment_internal.h"
+#include "cluster/placement/planned.h"
 
 #include <assert.h>
 
@@ -94,8 +95,8 @@ static bool should_await_preferred_node(const struct cluster *c, const struct pl
 }
 
 /* Returns whether to delay a move briefly after the first node has become ready for a waiting group (rule
- * 34). If a shared network switch has just come back, the owner and the preferred nodes are about to regain
- * their carrier too, and the group should go to one of them. */
+ * 34). If a shared network switch has just come back, the owner, the target of `haven move` and the
+ * preferred nodes are about to regain their carrier too, and the group should go to one of them. */
 static bool should_await_ready_nodes(struct cluster *c, const struct placement_query *q,
                                      const struct placement *p)
 {
@@ -115,8 +116,10 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
         for (uint8_t i = 0; i < lead->node_count && lead->node[i] != p->to; i++)
                 if (eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, lead->node[i])))
                         return true;
-        return main_owner != NODE_NONE &&
-               eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, main_owner));
+        uint8_t expected =
+                main_owner != NODE_NONE ? main_owner : group_assignment(c, p->main_group)->move_target;
+        return expected < c->settings->node_count &&
+               eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, expected));
 }
 
 /* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
@@ -162,6 +165,16 @@ static bool has_cloud_start_in_progress(const struct cluster *c, uint64_t unit)
         return false;
 }
 
+static bool has_promotion_in_progress(const struct cluster *c, uint64_t unit)
+{
+        for (; unit; unit &= unit - 1) {
+                uint8_t g = (uint8_t)__builtin_ctzll(unit), owner = group_assignment(c, g)->owner;
+                if (owner != NODE_NONE && planned_is_promotion_in_progress(c, g, owner))
+                        return true;
+        }
+        return false;
+}
+
 /* Returns whether the colocated groups in the mask `unit` may move to their target node now. Groups that must
  * not share a node with them, or whose capacity they need, must have left the target first. An optional move
  * (a failback or `haven move`) also waits until all groups in the mask can move. */
@@ -171,7 +184,8 @@ static bool may_move_now(const struct cluster *c, const struct placement_query *
         if (p->reason == PLACEMENT_FAILBACK && has_cloud_start_in_progress(c, unit))
                 return false;
         return placement_groups_fit_on_node(q, unit, leader_groups_on_node(c, p->to) & ~unit, p->to, NULL) &&
-               (must_leave_node(p->reason) || !has_pending_switchover(c, unit, p->to));
+               (must_leave_node(p->reason) ||
+                (!has_pending_switchover(c, unit, p->to) && !has_promotion_in_progress(c, unit)));
 }
 
 static void place_group(struct cluster *c, const struct placement_query *q, uint8_t g,

@@ -72,7 +72,7 @@ struct placement_query {
         uint8_t partial[CLUSTER_GROUPS_MAX]
                        [CLUSTER_NODES_MAX];  /* with ELIGIBILITY_PARTIAL: group_report.partial */
         uint16_t penalty[CLUSTER_NODES_MAX]; /* how much each node's preference score is lowered */
-        /* per group; bit i: node i has been stable long enough for failback */
+        /* per group; bit i: node i is verified (planned.h), and has been stable long enough for failback */
         uint64_t stable[CLUSTER_GROUPS_MAX];
         /* per group; bit i: a cloud provider still routes the group's addresses to node i */
         uint64_t provider_holder[CLUSTER_GROUPS_MAX];

@@ -45,7 +45,7 @@ void what_if_simulate(const struct cluster *c, const struct what_if_scenario *wh
 
         placement_build_query(c, &q);
         q.document = &d;
-        if (what->group < c->settings->group_count)
+        if (what->group < c->settings->group_count || what->standby)
                 handover_assume_candidates_in_sync(c, &q);
         apply_scenario(what, &q, &d);
         if (ret_place && what->group < c->settings->group_count)

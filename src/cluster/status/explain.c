@@ -2,6 +2,7 @@
 #include "cluster/cluster_internal.h"
 
 #include "cluster/append.h"
+#include "cluster/placement/planned.h"
 
 /* Appends the names of the groups in the mask `groups`, with `before` in front of the first. */
 static void append_group_names(const struct cluster *c, uint64_t groups, const char *before, char *text,
@@ -59,6 +60,11 @@ static void explain_node(const struct cluster *c, const struct placement_query *
                 append_formatted(text, size,
                                  "%s (for another group that must run on the same node as this group)",
                                  eligibility_text(all));
+        if (all == ELIGIBILITY_OK && cluster_group_report(c, node, g).state == OWNERSHIP_NONE &&
+            planned_verification_on_node(c, g, node) != VERIFICATION_PASSED)
+                append_formatted(
+                        text, size,
+                        ", but its checks have not passed yet, so it gets the group only in a failover");
         if (q->penalty[node])
                 append_formatted(text, size,
                                  ", preference lowered by %u because a node health check is failing",

@@ -41,6 +41,8 @@ static const char *const command_error_texts[] = {
         [COMMAND_ERR_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
                                 "'haven explain GROUP'",
         [COMMAND_ERR_LOCK_NOT_HELD] = "no program holds that lock",
+        [COMMAND_ERR_OUTAGE] =
+                "the command would stop a group that no other node can run now; see 'haven status', or add --force",
 };
 
 const char *cluster_node_state_name(enum node_state s)

@@ -73,6 +73,7 @@ struct quorum_status cluster_quorum_status(const struct cluster *c, instant now)
         struct quorum_status s = {.needed = voters_quorum_size(c, set),
                                   .arbiter_answered = c->arbiter.answered,
                                   .arbiter_strong = arbiter_is_strong(c),
+                                  .arbiter_changing = cluster_is_changing_arbiter(c),
                                   .arbiter_present = is_arbiter_available(c, now),
                                   .arbiter_lost = arbiter_is_strong(c) && c->arbiter.state_lost,
                                   .arbiter_outdated = arbiter_is_strong(c) && c->arbiter.state_outdated};
@@ -94,6 +95,8 @@ enum reason_code quorum_status_code(const struct quorum_status *s)
 
 enum reason_code quorum_status_arbiter_code(const struct quorum_status *s)
 {
+        if (s->arbiter_changing)
+                return CODE_ARBITER_CHANGING;
         if (!s->arbiter_strong || s->arbiter_present)
                 return CODE_NONE;
         if (s->arbiter_outdated)
@@ -104,6 +107,7 @@ enum reason_code quorum_status_arbiter_code(const struct quorum_status *s)
 static const char *arbiter_problem_text(const struct quorum_status *s)
 {
         switch (quorum_status_arbiter_code(s)) {
+        case CODE_ARBITER_CHANGING: return "; no arbiter votes until its change is complete";
         case CODE_ARBITER_STATE_OUTDATED: return "; the arbiter's state is outdated";
         case CODE_ARBITER_STATE_LOST: return "; the arbiter has lost its state";
         case CODE_ARBITER_UNREACHABLE: return "; the arbiter does not respond";

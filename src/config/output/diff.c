@@ -529,11 +529,10 @@ bool config_can_reload(const struct config *old, const struct config *fresh, con
         } fixed[] = {
                 {strcmp(old->cluster, fresh->cluster) == 0, "the cluster name"},
                 {has_same_multicast(old, fresh), "the multicast group or its TTL"},
-                {old->arbiter.type == fresh->arbiter.type, "the arbiter"},
-                {strcmp(old->arbiter.device, fresh->arbiter.device) == 0 &&
-                         old->arbiter.disk_link == fresh->arbiter.disk_link &&
-                         old->arbiter.disk_lease_time.us == fresh->arbiter.disk_lease_time.us,
-                 "the arbiter disk"},
+                {old->arbiter_digest != fresh->arbiter_digest ||
+                         (old->arbiter.disk_link == fresh->arbiter.disk_link &&
+                          old->arbiter.disk_lease_time.us == fresh->arbiter.disk_lease_time.us),
+                 "the settings of the arbiter disk"},
                 {old->port == fresh->port, "the cluster port"},
                 {is_same_watchdog(&old->watchdog, &fresh->watchdog), "the watchdog"},
         };

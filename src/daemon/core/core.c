@@ -373,6 +373,8 @@ static int open_modules(struct core *core)
         if (!error)
                 error = engine_new(&setup, &core->engine);
         if (!error)
+                core_apply_drains(core, NULL);
+        if (!error)
                 error = core_problems_open(core);
         core_status_file_open(core);
         return error;

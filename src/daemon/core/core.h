@@ -129,6 +129,12 @@ struct core {
                 uint8_t tolerated_checks;
                 uint8_t partial; /* this and `links_down` are from the last CLUSTER_EV_ELIGIBILITY */
                 bool links_down;
+                struct group_verification {
+                        instant up_since; /* when all resources were last found up; 0 while they are not */
+                        bool has_failed; /* a resource or check has failed, and the group has not recovered yet */
+                        bool is_trial; /* see cluster_action.trial */
+                        uint8_t as_standby; /* the enum verification for the time when the group does not run here */
+                } verification;
                 bool retry_alerted; /* an alert has reported a failure in the present series of retries */
                 /* an alert has reported the group as down, and none has reported its recovery yet */
                 bool down_alerted;
@@ -484,6 +490,10 @@ int core_explain_group(void *user, const char *group, char *text, size_t size);
 /* status/lvs.c */
 json_t *core_lvs_to_json(void *user);
 void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply);
+struct alert_record;
+/* Applies the cluster's drains to this node's directors: those for the address that the record `changed` is
+ * about, or all if it is NULL. */
+void core_apply_drains(struct core *core, const struct alert_record *changed);
 
 /* control/command.c */
 /* Returns the index of the named group, or -ENOENT with a message in `text` that may suggest a similar

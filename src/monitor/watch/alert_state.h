@@ -42,6 +42,7 @@ enum alert_record_type {
         ALERT_RECORD_AGENT_SHARED_DATA,  /* Data that the instances of a promotable agent share. */
         ALERT_RECORD_PROBLEM,      /* A problem that has been reported to the operators and still exists. */
         ALERT_RECORD_CHECK_RESULT, /* The result of a health check of a node or a group. */
+        ALERT_RECORD_DRAIN,        /* The last `haven drain` or `haven undrain` for a real server. */
 };
 
 struct alert_record {

@@ -153,3 +153,35 @@ void packet_decode_partial_groups(struct reader *r, struct message *m, bool *goo
                         h->partial = partial;
         }
 }
+
+#define PLANNED_FLAG_CHECKED_COMMAND 1
+
+void packet_encode_planned(struct writer *w, const struct message *m)
+{
+        struct verification_masks masks = {0};
+
+        for (size_t i = 0; i < m->group_count; i++)
+                verification_add_to_masks(&masks, i, m->group[i].verification, m->group[i].pinned);
+        if (!masks.pending && !masks.failed && !masks.pinned && !m->command.checked)
+                return;
+        uint8_t *content = writer_begin_field(w, SECTION_PLANNED);
+        writer_put_u8(w, m->command.checked ? PLANNED_FLAG_CHECKED_COMMAND : 0);
+        writer_put_u64(w, masks.pending);
+        writer_put_u64(w, masks.failed);
+        writer_put_u64(w, masks.pinned);
+        writer_end_part(w, content);
+}
+
+void packet_decode_planned(struct reader *r, struct message *m)
+{
+        struct verification_masks masks;
+
+        m->command.checked = reader_get_u8(r) & PLANNED_FLAG_CHECKED_COMMAND;
+        masks.pending = reader_get_u64(r);
+        masks.failed = reader_get_u64(r);
+        masks.pinned = reader_get_u64(r);
+        for (size_t i = 0; i < m->group_count; i++) {
+                m->group[i].verification = verification_from_masks(&masks, i);
+                m->group[i].pinned = masks.pinned >> i & 1;
+        }
+}

@@ -30,3 +30,5 @@ void packet_decode_migrations(struct reader *r, struct message *m, bool *good);
 void packet_decode_frozen_groups(struct reader *r, struct message *m, bool *good);
 void packet_encode_partial_groups(struct writer *w, const struct message *m);
 void packet_decode_partial_groups(struct reader *r, struct message *m, bool *good);
+void packet_encode_planned(struct writer *w, const struct message *m);
+void packet_decode_planned(struct reader *r, struct message *m);

@@ -66,6 +66,9 @@ enum packet_section_tag {
         /* For each group with group_report.partial: group u32, partial u8. Must come after
          * SECTION_GROUP_REPORTS. */
         SECTION_PARTIAL,
+        /* Flags u8 (1 cluster_command.checked); then struct verification_masks (three u64), by the position of each
+         * group in SECTION_GROUP_REPORTS. Must come after that section. Absent if all fields are 0. */
+        SECTION_PLANNED,
         SECTION_TAG_COUNT,
 };
 

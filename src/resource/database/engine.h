@@ -92,6 +92,8 @@ struct data_engine {
         /* Ends the client sessions that keep this replica from applying changes or from being promoted, and
          * returns their number. Must be cheap if there are none. May be NULL. */
         unsigned (*kill_blocking_sessions)(struct data_context *d);
+        /* Ends the client sessions of a primary that is about to stop, and returns their number. May be NULL. */
+        unsigned (*end_client_sessions)(struct data_context *d);
 };
 
 /* The results of the engine's inspect() that are not reported to haven-core. Zeroed before each

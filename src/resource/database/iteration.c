@@ -123,6 +123,23 @@ int data_revalidate_replica(struct data_context *d)
         return epoch_is_none(before.epoch) ? 0 : data_marker_write(&d->settings, &d->persistent, &before);
 }
 
+static void end_client_sessions_if_requested(struct data_context *d)
+{
+        static bool done;
+
+        done &= d->desired.evict;
+        if (done || !d->desired.evict || d->observed.role != DATA_ROLE_PRIMARY ||
+            d->engine->end_client_sessions == NULL)
+                return;
+        done = true;
+        unsigned ended = d->engine->end_client_sessions(d);
+        if (ended > 0)
+                data_log_event(
+                        d,
+                        "ended %u client session%s, because the services that use the database are slow to stop",
+                        ended, ended == 1 ? "" : "s");
+}
+
 /* Sets d->observed.lag. While the engine cannot measure the lag, estimates it from the last measurement. For
  * example, the lag of a replica that has lost its primary grows by one second each second. */
 static void update_lag(struct data_context *d)
@@ -438,6 +455,7 @@ static void inspect_server(struct data_context *d)
                 d->promoting = false;
         data_hang_detect(d);
         data_catch_up_check_replica(d);
+        end_client_sessions_if_requested(d);
         update_lag(d);
         d->observed.settled = can_fetch_from_replica(d) && d->engine->operations->is_settled(d);
 }

@@ -153,6 +153,7 @@ size_t data_desired_state_encode(const struct data_settings *s, const struct dat
         json_object_set_new(json, "delay", json_integer(want->delay));
         json_object_set_new(json, "hung", epoch_to_json(want->hung));
         json_object_set_new(json, "choice", epoch_to_json(want->choice));
+        json_object_set_new(json, "evict", json_boolean(want->evict));
         json_object_set_new(json, "stale", json_boolean(want->stale));
         json_object_set_new(json, "source", node_mask_to_json(s, want->source));
         return json_encode_and_release(json, text, size);
@@ -196,6 +197,7 @@ static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_SLOTS_MISSING] = "missing_slots",
         [DATA_WARN_REPLICATION_REFUSED] = "refused",
         [DATA_WARN_SLOTS_LOST] = "lost_slots",
+        [DATA_WARN_OUTSIDE_SOURCE] = "outside_source",
 };
 
 static json_t *warnings_to_json(const struct data_observed_state *is)
@@ -224,6 +226,7 @@ size_t data_observed_state_encode(const struct data_settings *s, const struct da
         json_object_set_new(json, "stalled", json_boolean(is->stalled));
         json_object_set_new(json, "probe_error", json_string(is->probe_error));
         json_object_set_new(json, "behind", json_boolean(is->behind));
+        json_object_set_new(json, "long_write", json_boolean(is->long_write));
         json_object_set_new(json, "awaits_slots", json_boolean(is->awaits_slots));
         json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
         json_object_set_new(json, "settled", json_boolean(is->settled));
@@ -443,6 +446,7 @@ static void read_desired_state(struct decoder *r, struct data_desired_state *w)
                 .mark = json_is_true(get_field(r, "mark")),
                 .alone = json_is_true(get_field(r, "alone")),
                 .lost = json_is_true(get_field(r, "lost")),
+                .evict = json_is_true(get_field(r, "evict")),
                 .order = read_number(r, "order", INT64_MAX)};
         w->switchover = read_epoch(r, "switchover");
         w->hung = read_epoch(r, "hung");
@@ -536,6 +540,7 @@ static void read_observed_state(struct decoder *r, struct data_observed_state *i
         const char *probe_error = json_string_value(get_field(r, "probe_error"));
         text_copy(is->probe_error, sizeof(is->probe_error), probe_error == NULL ? "" : probe_error);
         text_sanitize(is->probe_error);
+        is->long_write = json_is_true(get_field(r, "long_write"));
         is->awaits_slots = json_is_true(get_field(r, "awaits_slots"));
         is->caught_up = read_epoch(r, "caught_up");
         is->settled = json_is_true(get_field(r, "settled"));

@@ -20,13 +20,13 @@
  *                "committed": true, "mark": true, "begin": "kept"|"empty"|"chosen", "alone": false,
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
- *                "choice": "5.64"|null, "stale": false, "source": ["gamma"]}
+ *                "choice": "5.64"|null, "stale": false, "source": ["gamma"], "evict": false}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
  *                "complete": ["beta"], "answers": ["beta"], "warnings": {"archive": "..."},
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
- *                "awaits_slots": false, "probe_error": "",
+ *                "awaits_slots": false, "probe_error": "", "long_write": false,
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
  *                            "behind_seconds": 0}]}
  *   haven-data  {"event": "..."}
@@ -158,6 +158,9 @@ struct data_desired_state {
          * removed from the synchronous set. A write that waits for an unresponsive replica could then block
          * forever, so haven-data may make it fail. */
         bool lost;
+        /* The group's services have been stopping for some time. They may be waiting for database sessions whose
+         * clients must reconnect anyway, as a connection pooler does, so haven-data ends the sessions once. */
+        bool evict;
         uint64_t order; /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
          * with strcmp(3). */
@@ -229,6 +232,7 @@ enum data_warning {
         DATA_WARN_SLOTS_MISSING,       /* This replica lacks a replication slot of the primary. */
         DATA_WARN_REPLICATION_REFUSED, /* The replication connection is refused for a permanent reason. */
         DATA_WARN_SLOTS_LOST,          /* The primary lacks a logical slot that a former primary had. */
+        DATA_WARN_OUTSIDE_SOURCE,      /* The primary replicates from a server outside the cluster. */
         DATA_WARNING_COUNT
 };
 
@@ -267,6 +271,7 @@ struct data_observed_state {
         bool behind; /* The replica needs a significant time to apply what it has received (catch_up.h). */
         /* The replica's copies of the primary's failover slots are not ready for a switchover. */
         bool awaits_slots;
+        bool long_write; /* A switchover would have to wait for a long rollback on this primary. */
         /* The epoch of the announced switchover (desired.switchover), once this replica has caught up and is
          * ready for it. */
         struct epoch caught_up;

@@ -550,6 +550,16 @@ void engine_allow_partial_start(struct engine *e, int group, bool allowed)
         resource_group_allow_partial_start(group_at(e, group), allowed);
 }
 
+void engine_forbid_restarts(struct engine *e, int group, bool forbidden)
+{
+        resource_group_forbid_restarts(group_at(e, group), forbidden);
+}
+
+enum engine_progress engine_get_progress(const struct engine *e, int group)
+{
+        return resource_group_get_progress(group_at(e, group));
+}
+
 void engine_report_problems(struct engine *e, const struct problem_sink *to)
 {
         prerequisites_check_users(&e->check_users, &e->context, to);

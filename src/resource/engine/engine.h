@@ -262,6 +262,14 @@ struct engine_interfaces engine_get_interfaces(const struct engine *e, int group
 /* Sets whether a start passes over the addresses that wait for their interface or carrier. They are added
  * when it appears. The call is idempotent. */
 void engine_allow_partial_start(struct engine *e, int group, bool allowed);
+/* Sets whether a failure of the group is final, whatever the setting `restart` allows. */
+void engine_forbid_restarts(struct engine *e, int group, bool forbidden);
+enum engine_progress {
+        ENGINE_PROGRESS_NOT_UP, /* A resource is stopped, or a start, stop or reload is in progress. */
+        ENGINE_PROGRESS_UP,
+        ENGINE_PROGRESS_UP_IN_PART, /* A resource that the group's checks may need is kept stopped. */
+};
+enum engine_progress engine_get_progress(const struct engine *e, int group);
 /* Returns true if resources of the started group are being restarted, after a failure or for a reload. */
 bool engine_is_restarting(const struct engine *e, int group);
 /* Restarts a resource of a started group, together with the resources that a reload would restart with it.

@@ -73,6 +73,17 @@ json_t *admin_sanitize_text(const char *text)
         return value;
 }
 
+void admin_print_error(const char *why)
+{
+        char *copy = config_xstrdup(why);
+
+        fflush(stdout);
+        for (char *line, *rest = copy; (line = strsep(&rest, "\n"));)
+                if (line[0])
+                        fprintf(stderr, "haven: %s\n", text_sanitize(line));
+        free(copy);
+}
+
 void admin_print_json(const json_t *result)
 {
         json_dumpf(result, stdout, JSON_INDENT(1));

@@ -1,5 +1,5 @@
 /* Declarations that all parts of haven-admin share. haven-admin runs the commands that involve files on all
- * nodes: `haven apply`, `haven rotate-key` and `haven report`. The program has three modes:
+ * nodes: `haven apply`, `haven edit`, `haven rotate-key` and `haven report`. The program has three modes:
  *
  *     command   Started by haven(8). Acts as the coordinator: it connects to each online
  *               node, including its own, and sends requests.
@@ -54,10 +54,13 @@ int admin_sync_main(const struct daemon_options *o);
 /* Entry points of the commands. `a` is a JSON object with the command's arguments, which
  * tools/cli/commands/admin.c builds from the command line. */
 bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_edit_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_confirm_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_history_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 
+/* Prints each line of `why` on stderr. */
+void admin_print_error(const char *why);
 /* Prints the result of a command for --json. */
 void admin_print_json(const json_t *result);

@@ -56,7 +56,7 @@ bool admin_file_differs(const char *path, const json_t *file)
         return conflict;
 }
 
-static void create_parent_directories(char *path)
+void admin_create_parent_directories(char *path)
 {
         for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
                 *slash = '\0';
@@ -75,7 +75,7 @@ static bool stage_file(struct staging_paths *p, const json_t *text, mode_t mode,
         struct stat st;
         bool exists = stat(p->path, &st) == 0;
 
-        create_parent_directories(p->staged_path);
+        admin_create_parent_directories(p->staged_path);
         int error = -file_replace(p->staged_path, bytes, strlen(bytes), 0600);
         free(bytes);
         if (!error && exists && chown(p->staged_path, st.st_uid, st.st_gid) == -1)

@@ -187,6 +187,24 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
         return check;
 }
 
+bool install_prepare_arbiter_change(const struct daemon_options *o, const json_t *check,
+                                    char why[static ADMIN_ERROR_SIZE])
+{
+        instant end = instant_add(instant_now(), span_s(10));
+
+        while (json_get_bool(check, "changes_arbiter")) {
+                json_t *response = admin_daemon_request(
+                        o->run_dir,
+                        json_pack("{s:s, s:s}", "command", "admin", "operation", "record-arbiter"), why);
+                bool recorded = response != NULL;
+                json_decref(response);
+                if (recorded || instant_reached(instant_now(), end))
+                        return recorded;
+                usleep(50000);
+        }
+        return true;
+}
+
 /* --- staging --- */
 
 /* Backs up a file as a hard link, which preserves the file exactly, even if it cannot be parsed. The name of
@@ -266,14 +284,29 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
         return good;
 }
 
+/* Tells havend which version the next reload installs, for the event log. An earlier release refuses that. */
+static json_t *announce_and_reload(const struct daemon_options *o, const json_t *version,
+                                   char why[static ADMIN_ERROR_SIZE])
+{
+        char origin[160];
+
+        text_format(origin, sizeof(origin), "%s %lld, which %.48s applied on %s",
+                    version_get_state(version) == VERSION_REVERTED ? "to revert version" : "version",
+                    (long long)json_get_integer(version, "number"), json_get_string(version, "user"),
+                    json_get_string(version, "node"));
+        json_decref(admin_daemon_request(o->run_dir,
+                                         json_pack("{s:s, s:s, s:s}", "command", "admin", "operation",
+                                                   "origin", "about", text_sanitize(origin)),
+                                         why));
+        return admin_daemon_request(o->run_dir, json_pack("{s:s}", "command", "reload"), why);
+}
+
 bool install_activate_version(const struct daemon_options *o, const json_t *version, json_t *notes,
                               char why[static ADMIN_ERROR_SIZE])
 {
         char ignored[ADMIN_ERROR_SIZE];
         json_t *response =
-                replace_files(o, version, notes, why)
-                        ? admin_daemon_request(o->run_dir, json_pack("{s:s}", "command", "reload"), why)
-                        : NULL;
+                replace_files(o, version, notes, why) ? announce_and_reload(o, version, why) : NULL;
 
         if (!response)
                 return false;

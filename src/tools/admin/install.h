@@ -10,6 +10,10 @@
  * response. */
 json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
                               json_t *notes, char why[static ADMIN_ERROR_SIZE]);
+/* If the result `check` of install_check_version() says that the arbiter changes, waits until this node is ready
+ * for that. All nodes must be ready before any of them activates the version. */
+bool install_prepare_arbiter_change(const struct daemon_options *o, const json_t *check,
+                                    char why[static ADMIN_ERROR_SIZE]);
 /* Writes the new files under temporary names, and backs up any local files whose content would otherwise be
  * lost. This is the only part of an installation that needs disk space. Call install_check_version()
  * first. */

@@ -16,21 +16,20 @@ static const struct {
 } commands[] = {
         {"apply", admin_apply_main},     {"confirm", admin_confirm_main},
         {"history", admin_history_main}, {"rotate-key", admin_rotate_key_main},
-        {"report", admin_report_main},
+        {"report", admin_report_main},   {"edit", admin_edit_main},
 };
 
 static int run_command(size_t i, const char *run_dir, const char *arguments)
 {
-        char why[ADMIN_ERROR_SIZE], *rest = why;
+        char why[ADMIN_ERROR_SIZE];
         json_t *a = json_loads(arguments, 0, NULL);
         bool good = commands[i].run(run_dir, a, why);
 
         json_decref(a);
         if (fflush(stdout) != 0 && good)
                 good = admin_fail(why, "the command succeeded, but its output could not be written");
-        for (char *line; !good && (line = strsep(&rest, "\n"));)
-                if (line[0])
-                        fprintf(stderr, "haven: %s\n", text_sanitize(line));
+        if (!good)
+                admin_print_error(why);
         return good ? 0 : 1;
 }
 

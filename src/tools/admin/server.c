@@ -4,6 +4,8 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "tools/admin/change/named_files.h"
+#include "tools/admin/change/start_prediction.h"
 #include "tools/admin/channel.h"
 #include "tools/admin/config_files.h"
 #include "tools/admin/install.h"
@@ -21,6 +23,7 @@ struct server {
         /* the configuration version that the request "prepare" has written to disk, but that is not committed
          * yet; or NULL */
         json_t *prepared;
+        json_t *pending_files; /* what the request "files" has written (named_files.h) */
 };
 
 /* --- queries --- */
@@ -72,9 +75,10 @@ static json_t *handle_lock_request(struct server *s, const json_t *request, char
 
         if (!running)
                 return NULL;
-        json_t *response = json_pack("{s:s, s:o, s:o, s:o*}", "path", s->options->config, "running",
-                                     snapshot_digest(running), "disk", snapshot_from_disk(s->options->config),
-                                     "version", version_store_current(s->options));
+        json_t *response =
+                json_pack("{s:b, s:s, s:o, s:o, s:o*}", "takes_files", true, "path", s->options->config,
+                          "running", snapshot_digest(running), "disk", snapshot_from_disk(s->options->config),
+                          "version", version_store_current(s->options));
         config_free(running);
         return response;
 }
@@ -99,12 +103,40 @@ static json_t *config_version_from_request(const json_t *request, char why[stati
         return version_is_valid(version) ? version : NULL;
 }
 
+static json_t *handle_files_request(struct server *s, const json_t *request,
+                                    char why[static ADMIN_ERROR_SIZE])
+{
+        json_t *notes = json_array();
+        bool good = named_files_stage(s->options->config, request, s->pending_files, notes, why);
+        json_t *response = good ? json_pack("{s:O}", "notes", notes) : NULL;
+
+        json_decref(notes);
+        return response;
+}
+
+static json_t *handle_keep_files_request(struct server *s, const json_t *request,
+                                         char why[static ADMIN_ERROR_SIZE])
+{
+        return named_files_commit(s->pending_files, why) ? json_object() : NULL;
+}
+
+/* `haven edit` starts from the files on its node, so it cannot lose a local edit of them. */
+static bool may_overwrite_local_edit(const struct server *s, const json_t *request)
+{
+        json_t *disk = json_object_get(request, "merged") ? snapshot_from_disk(s->options->config) : NULL;
+        bool may = json_get_bool(request, "force") ||
+                   snapshot_files_equal(disk, json_object_get(request, "merged"));
+
+        json_decref(disk);
+        return may;
+}
+
 static json_t *handle_prepare_request(struct server *s, const json_t *request,
                                       char why[static ADMIN_ERROR_SIZE])
 {
         json_t *version = config_version_from_request(request, why), *notes = json_array(), *response = NULL;
         json_t *check =
-                version ? install_check_version(s->options, version, json_get_bool(request, "force"),
+                version ? install_check_version(s->options, version, may_overwrite_local_edit(s, request),
                                                 version_get_state(version) == VERSION_UNCONFIRMED, notes, why)
                         : NULL;
         bool good = check != NULL;
@@ -112,11 +144,16 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
         discard_staged_version(s);
         if (good && !json_get_bool(request, "dry_run")) {
                 s->prepared = json_incref(version);
-                good = version_store_stage(s->options, version, why) &&
+                good = install_prepare_arbiter_change(s->options, check, why) &&
+                       version_store_stage(s->options, version, why) &&
                        install_stage_version(s->options, version, notes, why);
         }
         if (good)
-                response = json_pack("{s:O, s:O}", "check", check, "notes", notes);
+                response = json_pack(
+                        "{s:O, s:O, s:o*}", "check", check, "notes", notes, "obstacles",
+                        json_get_bool(request, "predict")
+                                ? admin_find_start_obstacles(s->options, version_snapshot_to_install(version))
+                                : NULL);
         else
                 discard_staged_version(s);
         json_decref(check);
@@ -180,11 +217,17 @@ static const struct operation {
         bool needs_lock;
         json_t *(*run)(struct server *s, const json_t *request, char why[static ADMIN_ERROR_SIZE]);
 } operations[] = {
-        {"status", false, handle_status_request},     {"history", false, handle_history_request},
-        {"snapshot", false, handle_snapshot_request}, {"report", false, handle_report_request},
-        {"lock", true, handle_lock_request},          {"prepare", true, handle_prepare_request},
-        {"commit", true, handle_commit_request},      {"offer", true, handle_version_offer_request},
+        {"status", false, handle_status_request},
+        {"history", false, handle_history_request},
+        {"snapshot", false, handle_snapshot_request},
+        {"report", false, handle_report_request},
+        {"lock", true, handle_lock_request},
+        {"prepare", true, handle_prepare_request},
+        {"commit", true, handle_commit_request},
+        {"offer", true, handle_version_offer_request},
         {"keys", true, handle_install_keys_request},
+        {"files", true, handle_files_request},
+        {"keep-files", true, handle_keep_files_request},
 };
 
 static json_t *dispatch_request(struct server *s, const json_t *request)
@@ -216,12 +259,15 @@ int admin_serve_main(const struct daemon_options *o)
                 log_warning("rejected a connection to the administration port: %s", why);
                 return 1;
         }
+        s.pending_files = json_array();
         for (json_t *request; (request = admin_channel_receive(w)); json_decref(request)) {
                 json_t *response = dispatch_request(&s, request);
                 admin_channel_send(w, response);
                 json_decref(response);
         }
         discard_staged_version(&s);
+        named_files_discard(s.pending_files);
+        json_decref(s.pending_files);
         channel_close(w);
         if (s.lock_fd != -1)
                 close(s.lock_fd);

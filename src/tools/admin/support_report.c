@@ -22,7 +22,8 @@ static const struct report_source {
         const char *args[10];
 } report_sources[] = {
         {"version.txt", true, {"version"}},
-        {"status.txt", true, {"status", "--links"}},
+        {"status.txt", true, {"status"}},
+        {"links.txt", true, {"status", "--links"}},
         {"status.json", true, {"status", "--json"}},
         {"problems.txt", true, {"health"}},
         {"checks.txt", true, {"checks"}},

@@ -30,7 +30,8 @@ static const struct {
                  "revert to the previous configuration unless you run 'haven confirm' within DURATION"},
         [OPTION_STATE_DIR] = {"state-dir", 0, "DIR",
                               "state directory of havend (default: " CLI_STATE_DIR ")"},
-        [OPTION_FORCE] = {"force", 0, NULL, "overwrite existing data"},
+        [OPTION_FORCE] = {"force", 0, NULL,
+                          "proceed although data would be overwritten or a group would stop"},
         [OPTION_DRY_RUN] = {"dry-run", 0, NULL, "show what would change, and change nothing"},
         [OPTION_LIST] = {"list", 0, NULL, "list the versions of the configuration"},
         [OPTION_RESTORE] = {"restore", 0, "VERSION", "apply that earlier version again"},
@@ -61,7 +62,7 @@ static const struct {
         [OPTION_RECEIVER] =
                 {"receiver", 0, "NAME",
                  "print the mirror configuration for NAME, a non-cluster server that receives copies"},
-        [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
+        [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the groups have started"},
         [OPTION_TIMEOUT] = {"timeout", 0, "DURATION",
                             "how long to wait (default: 10m; 8s for 'health', 5m for 'mirror wait')"},
         [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
@@ -73,6 +74,8 @@ static const struct {
                  "exit status if another node or program has the group or lock (default 125)"},
         [OPTION_READ_ONLY] = {"read-only", 0, NULL, "the account may read, but may not give commands"},
         [OPTION_WAIT_UNTIL_DONE] = {"wait", 'w', NULL, "wait until the command has taken full effect"},
+        [OPTION_REPLACE_FILES] = {"replace-files", 0, NULL,
+                                  "replace the scripts and password files that differ on other nodes"},
         [OPTION_IF_MISSING] = {"if-missing", 0, NULL,
                                "succeed without a change if this has already been done"},
 };

@@ -75,6 +75,7 @@ enum cli_option {
         OPTION_READ_ONLY,
         OPTION_WAIT_UNTIL_DONE,
         OPTION_IF_MISSING,
+        OPTION_REPLACE_FILES,
         NUM_CLI_OPTIONS,
 };
 
@@ -140,9 +141,6 @@ bool cli_is_ansi_terminal(void);
  * set. */
 bool cli_use_color(void);
 
-/* Returns true if `word` is in the space-separated list `words`, such as the list of nodes on which a group
- * has failed. */
-bool cli_has_word(const char *words, const char *word);
 /* Returns the name of the user who runs the command, for the record of who did what. Under sudo, returns the
  * name of the original user. The result is valid until the next call. */
 const char *cli_user_name(void);

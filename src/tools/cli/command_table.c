@@ -162,7 +162,7 @@ const struct command cli_commands[] = {
          "  haven lvs --json         for scripts; the JSON keys are stable\n",
          command_lvs},
         {"drain", "SERVER", 1, 1, 0, "stop sending new connections to a real server",
-         "Sets the weight of the server to 0 in all directors of this node. Established connections\n"
+         "Sets the weight of the server to 0 in the directors of all nodes. Established connections\n"
          "continue, and new ones go to other servers. 'haven lvs' shows how many connections remain.\n\n"
          "  haven drain 10.0.0.11         all services of the server\n"
          "  haven drain 10.0.0.11:80      one service\n"
@@ -171,23 +171,25 @@ const struct command cli_commands[] = {
         {"undrain", "SERVER", 1, 1, 0, "put a drained server back into service",
          "Cancels 'haven drain'. The server receives new connections again if its health checks succeed.\n\n  haven undrain 10.0.0.11\n",
          command_drain},
-        {"move", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS),
+        {"move", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_FORCE),
          "move a group to another node (switchover)",
          "Moves the group, and the groups that must run on the same node, to NODE. Waits until the group\n"
-         "has started there, or reports why it cannot start. The group stays on NODE until its next failure\n"
-         "or until you run 'haven clear GROUP'. 'haven switchover' is another name for this command.\n\n"
+         "has started there and its checks have passed. If that fails, the group returns at once. The group\n"
+         "stays on NODE until its next failure or until you run 'haven clear GROUP'.\n"
+         "'haven switchover' is another name for this command.\n\n"
          "  haven move web           move to the node that the group would fail over to\n"
          "  haven move web beta\n"
          "  haven move shop-db beta --accept-loss\n"
          "                           promote beta even if the latest writes are then lost\n",
          command_move},
-        {"switchover", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS),
-         "another name for 'move'",
+        {"switchover", "GROUP [NODE]", 1, 3,
+         BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_FORCE), "another name for 'move'",
          "Moves the group to NODE, exactly as 'haven move' does. See 'haven move --help'.\n\n"
          "  haven switchover shop-db beta\n",
          command_move},
         {"database", "status|pause|resume|restart|rebuild|adopt GROUP [NODE]", 2, 5,
-         BIT(OPTION_JSON) | BIT(OPTION_ACCEPT_LOSS), "inspect or maintain the database servers of a group",
+         BIT(OPTION_JSON) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_FORCE),
+         "inspect or maintain the database servers of a group",
          "Runs an operation on the PostgreSQL or MariaDB server of GROUP on NODE, and prints its progress.\n"
          "You can run the command on any node. See haven-database(8).\n\n"
          "  status    Shows the state of each server.\n"
@@ -219,11 +221,12 @@ const struct command cli_commands[] = {
          "  haven mirror wait /srv/www --timeout 2m\n"
          "  haven mirror restore /srv/www/shop --since 1h\n",
          command_mirror},
-        {"drill", "GROUP", 1, 1, BIT(OPTION_PORT), "test a failover and measure the outage",
+        {"drill", "GROUP", 1, 1, BIT(OPTION_PORT) | BIT(OPTION_FORCE),
+         "test a failover and measure the outage",
          "Simulates a failure of the group on this node. The group must be running here. Measures how long\n"
          "clients get no response until another node serves the group, then moves the group back. Alerts\n"
          "are sent as for a real failure, and 'haven status' shows the result of the last drill. A drill is\n"
-         "refused if no other node is eligible to run the group, if maintenance mode is on, or if the group\n"
+         "refused if no other node is ready to run the group, if maintenance mode is on, or if the group\n"
          "has moved within the last 10 s.\n\n"
          "  haven drill web\n"
          "  haven drill web --port 80\n",
@@ -244,9 +247,12 @@ const struct command cli_commands[] = {
          "immediately.\n\n"
          "  haven clear web\n",
          command_group_action},
-        {"standby", "NODE [for DURATION]", 1, 3, WAIT_OPTIONS, "move all groups off a node and keep them off",
+        {"standby", "NODE [for DURATION]", 1, 3, WAIT_OPTIONS | BIT(OPTION_FORCE) | BIT(OPTION_DRY_RUN),
+         "move all groups off a node and keep them off",
          "Moves all groups off the node and prevents groups from starting there. The node still counts\n"
-         "toward the quorum. If you give a duration, standby ends automatically after that time.\n\n"
+         "toward the quorum. If you give a duration, standby ends automatically after that time.\n"
+         "The command is refused if a group could start on no other node, unless you give --force.\n"
+         "With --wait, the standby is undone if a group fails on its new node.\n\n"
          "  haven standby beta\n"
          "  haven standby beta for 2h\n"
          "  haven standby --wait beta && reboot\n"
@@ -286,16 +292,27 @@ const struct command cli_commands[] = {
          command_maintenance},
         {"apply", "[FILE]", 0, 1,
          BIT(OPTION_DRY_RUN) | BIT(OPTION_CONFIRM) | BIT(OPTION_FORCE) | BIT(OPTION_LIST) |
-                 BIT(OPTION_RESTORE) | BIT(OPTION_REMOVE_NODE) | BIT(OPTION_JSON),
+                 BIT(OPTION_RESTORE) | BIT(OPTION_REMOVE_NODE) | BIT(OPTION_NO_WAIT) |
+                 BIT(OPTION_REPLACE_FILES) | BIT(OPTION_JSON),
          "change the configuration on all nodes",
          "Validates FILE (default: this node's configuration file) and its includes on every node, shows the\n"
          "changes and their effects, and installs it on all nodes or on none. A node that is offline receives\n"
-         "the change when it returns. If a node's file was edited locally, the command fails unless you\n"
-         "give --force. Requires root.\n\n"
+         "the change when it returns. If a running group then fails, the previous version is restored.\n"
+         "Without --force, the command refuses a change that would stop a group, overwrite a local edit or\n"
+         "undo another user's change. Requires root.\n\n"
          "  haven apply --dry-run\n"
          "  haven apply --confirm 60s new.conf\n"
          "  haven apply --restore 7\n"
          "  haven apply --remove-node web3\n",
+         command_apply},
+        {"edit", "", 0, 0,
+         BIT(OPTION_CONFIRM) | BIT(OPTION_FORCE) | BIT(OPTION_YES) | BIT(OPTION_REPLACE_FILES) |
+                 BIT(OPTION_JSON),
+         "edit the configuration, and apply it",
+         "Opens a copy of the configuration file in $VISUAL or $EDITOR. Then validates the copy, shows the\n"
+         "changes and the groups that they interrupt, asks, and continues as 'haven apply' does. Requires root.\n\n"
+         "  haven edit\n"
+         "  EDITOR=nano haven edit --confirm 60s\n",
          command_apply},
         {"reload", "", 0, 0, BIT(OPTION_CONFIRM), "reload the configuration on this node",
          "Validates the configuration file as 'haven check' does, and applies the file only if it is valid.\n"

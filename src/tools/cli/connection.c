@@ -198,7 +198,7 @@ enum cli_status cli_report_refusal(const json_t *answer)
 
 static bool is_read_only_request(const json_t *request)
 {
-        return cli_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
+        return text_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
 
 enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
@@ -240,4 +240,15 @@ enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, 
         status = cli_report_refusal(answer);
         json_decref(answer);
         return status;
+}
+
+json_t *cli_add_force(const struct arguments *a, json_t *request)
+{
+        json_t *answer = a->given[OPTION_FORCE] ? cli_request_quietly(a->socket, "status") : NULL;
+
+        /* A havend without this member of the status refuses nothing, and would reject "force". */
+        if (json_get_bool(answer, "takes_force"))
+                json_object_set_new(request, "force", json_true());
+        json_decref(answer);
+        return request;
 }

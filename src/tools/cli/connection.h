@@ -30,6 +30,9 @@ enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, 
  * message, if there is no response. */
 json_t *cli_request_quietly(const char *socket, const char *command);
 
+/* Adds the member "force" to `request` if --force was given. Returns `request`, which may be NULL. */
+json_t *cli_add_force(const struct arguments *a, json_t *request);
+
 /* cli_daemon_version_differs() returns true if the havend that sent `answer` is of another release than this
  * program. It then writes a message to `text` that names both releases and says what to do. */
 #define VERSION_MESSAGE_SIZE 200

@@ -8,7 +8,7 @@
 
 static bool is_in_word_list(const char *text, const char *words)
 {
-        return cli_has_word(words, text);
+        return text_has_word(words, text);
 }
 
 static enum goal_state report_goal_state(enum goal_state state, const char *text, char *to)
@@ -95,20 +95,23 @@ static enum goal_state evaluate_group_stopped(const struct view *v, const struct
         return GOAL_PENDING;
 }
 
-static bool was_group_on_node(const struct goal *goal, const struct view_group *g)
-{
-        for (size_t i = 0; i < goal->groups_to_move_count; i++)
-                if (strcmp(goal->groups_to_move[i], g->name) == 0)
-                        return true;
-        return false;
-}
-
 static void record_groups_on_node(struct goal *goal, const struct view *v)
 {
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
-                if (!g->everywhere && is_group_on_node(g, goal->node) && !was_group_on_node(goal, g) &&
-                    goal->groups_to_move_count < GROUPS_MAX)
-                        text_copy(goal->groups_to_move[goal->groups_to_move_count++], NAME_SIZE, g->name);
+                if (!g->everywhere && is_group_on_node(g, goal->node))
+                        service_watch_add(&goal->watch, g, true);
+}
+
+static enum goal_state evaluate_service(struct goal *goal, const struct view *v, char *text)
+{
+        switch (service_watch_evaluate(&goal->watch, v, text)) {
+        case SERVICE_VERIFIED: return GOAL_REACHED;
+        case SERVICE_PENDING: return GOAL_PENDING;
+        case SERVICE_STALLED: goal->needs_undo = true; return GOAL_NEEDS_OPERATOR;
+        case SERVICE_FAILED: break;
+        }
+        goal->needs_undo = true;
+        return GOAL_FAILED;
 }
 
 /* Returns true and sets `text` if only an operator can make the group's switchover continue. */
@@ -123,7 +126,7 @@ static bool explain_waiting_switchover(const struct view *v, const struct view_g
         return false;
 }
 
-static enum goal_state evaluate_node_standby(const struct goal *goal, const struct view *v,
+static enum goal_state evaluate_node_standby(struct goal *goal, const struct view *v,
                                              const struct view_node *n, char *text)
 {
         /* An offline node is shown as "offline" even if it is also in standby. After a standby command,
@@ -142,9 +145,12 @@ static enum goal_state evaluate_node_standby(const struct goal *goal, const stru
                 text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, n->name);
                 return GOAL_PENDING;
         }
-        for (const struct view_group *g = v->group; goal->from_wait_option && g < v->group + v->group_count;
-             g++)
-                if (was_group_on_node(goal, g) &&
+        enum goal_state state =
+                goal->from_wait_option && !goal->forced ? evaluate_service(goal, v, text) : GOAL_REACHED;
+        if (state != GOAL_REACHED)
+                return state;
+        for (const struct view_group *g = v->group; goal->forced && g < v->group + v->group_count; g++)
+                if (service_watch_find(&goal->watch, g->name) &&
                     (is_group_in_transition(g) || is_in_word_list(g->state, "failed blocked")))
                         return report_group_state(is_in_word_list(g->code, "marked-failed stop-failed")
                                                           ? GOAL_NEEDS_OPERATOR
@@ -191,10 +197,13 @@ enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text
                             group ? "group" : "node", group ? goal->group : goal->node);
                 return GOAL_INVALID;
         }
+        goal->needs_undo = false;
         if (n && goal->type == GOAL_NODE_STANDBY)
                 record_groups_on_node(goal, v);
         if (!v->quorum_held) /* Without quorum, the rest of the status may be outdated. */
                 return report_goal_state(GOAL_PENDING, "this node has no quorum; see 'haven status'", text);
+        if (goal->type == GOAL_SERVICE)
+                return evaluate_service(goal, v, text);
         if (g)
                 return goal->type == GOAL_GROUP_STARTED ? evaluate_group_started(goal, v, g, text)
                                                         : evaluate_group_stopped(v, g, text);

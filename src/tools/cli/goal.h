@@ -3,6 +3,7 @@
 
 #include "api/view.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/service_watch.h"
 
 enum goal_type {
         GOAL_QUORUM,
@@ -12,6 +13,7 @@ enum goal_type {
         GOAL_NODE_ONLINE,
         GOAL_NODE_STANDBY,
         GOAL_NODE_OFFLINE,
+        GOAL_SERVICE, /* The groups in `watch` serve again. */
 };
 
 struct goal {
@@ -22,9 +24,11 @@ struct goal {
          * group moves that the command causes, and gives up early if the goal cannot be reached without an
          * operator (GOAL_NEEDS_OPERATOR). */
         bool from_wait_option;
-        size_t groups_to_move_count;
-        /* for GOAL_NODE_STANDBY: the groups that have been seen on the node, and so must move away */
-        char groups_to_move[GROUPS_MAX][NAME_SIZE];
+        bool forced; /* The operator accepts that the groups of a node in standby stop. */
+        /* For GOAL_NODE_STANDBY, the groups that have been seen on the node, and so must move away. For
+         * GOAL_SERVICE, the groups that must serve. */
+        struct service_watch watch;
+        bool needs_undo; /* The last evaluation has found a watched group without service. */
 };
 
 enum goal_state {
@@ -33,10 +37,11 @@ enum goal_state {
         /* The goal appears unreachable without an operator's help. This result can also occur briefly while
          * haven recovers from a failure. */
         GOAL_NEEDS_OPERATOR,
+        GOAL_FAILED,  /* a group has failed on its new node, so the command should be undone */
         GOAL_INVALID, /* the group or node does not exist */
 };
 
-#define GOAL_TEXT_SIZE 512
+#define GOAL_TEXT_SIZE SERVICE_TEXT_SIZE
 
 /* --- goal.c --- */
 
@@ -52,6 +57,8 @@ enum cli_status goal_parse_timeout(const struct command *command, const struct a
 /* Fetches the cluster status once, and checks whether it shows the awaited state `goal`. Returns GOAL_PENDING
  * if havend does not answer. */
 enum goal_state goal_check_once(struct goal *goal, const char *socket, char text[static GOAL_TEXT_SIZE]);
+/* Waits until the groups in `watch` serve again after a failed command. Prints the result. */
+void goal_wait_for_return(const struct service_watch *watch, const char *socket);
 /* Waits until the cluster is in the state that `goal` describes, and prints the reached state or an error.
  * Keeps waiting across restarts of havend. */
 enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout);

@@ -22,7 +22,9 @@
  * stopping on it. The delay is needed because groups begin to fail back shortly after the node comes
  * online. */
 #define FAILBACK_SETTLE_TIME span_ms(500)
-#define RETRY_MS             100
+/* How long a failed command waits for its groups to return, only to report that. */
+#define RETURN_TIMEOUT span_s(120)
+#define RETRY_MS       100
 
 struct goal_waiter {
         struct goal *goal;
@@ -104,8 +106,8 @@ static bool receive_status_updates(struct goal_waiter *w, int ms)
                 poll(NULL, 0, RETRY_MS);
                 return false;
         }
-        for (json_t *line;
-             w->state != GOAL_INVALID && ((line = connection_next_line(&w->connection, &bad)) || bad);
+        for (json_t *line; w->state != GOAL_INVALID && w->state != GOAL_FAILED &&
+                           ((line = connection_next_line(&w->connection, &bad)) || bad);
              any = true) {
                 handle_status_line(w, line);
                 json_decref(line);
@@ -125,7 +127,7 @@ static bool is_wait_finished(const struct goal_waiter *w)
         if (w->state == GOAL_REACHED)
                 return !command || w->goal->type != GOAL_NODE_ONLINE ||
                        has_state_lasted(w, FAILBACK_SETTLE_TIME);
-        return w->state == GOAL_INVALID ||
+        return w->state == GOAL_INVALID || w->state == GOAL_FAILED ||
                (w->state == GOAL_NEEDS_OPERATOR && command && has_state_lasted(w, UNREACHABLE_GOAL_TIMEOUT));
 }
 
@@ -184,4 +186,12 @@ enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout)
         connection_close(&w.connection);
         free(w.view);
         return status;
+}
+
+void goal_wait_for_return(const struct service_watch *watch, const char *socket)
+{
+        struct goal goal = {.type = GOAL_SERVICE, .watch = *watch};
+
+        goal.watch.is_returning = true;
+        (void)goal_wait(&goal, socket, RETURN_TIMEOUT);
 }

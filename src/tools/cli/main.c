@@ -39,16 +39,6 @@ const char *cli_user_name(void)
         return name;
 }
 
-bool cli_has_word(const char *words, const char *word)
-{
-        size_t n = strlen(word);
-
-        for (const char *at = words; n && (at = strstr(at, word)); at += n)
-                if ((at == words || at[-1] == ' ') && (at[n] == '\0' || at[n] == ' '))
-                        return true;
-        return false;
-}
-
 enum cli_status cli_fail(const char *format, ...)
 {
         va_list args;

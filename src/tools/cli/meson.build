@@ -15,7 +15,8 @@ helpers += {'haven-join': {
 
 haven_sources = files(
   'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'goal_wait.c', 'json_result.c',
-  'lvs_format.c', 'main.c', 'node_name.c', 'agents/agents.c', 'agents/check_parameters.c', 'agents/conformance_test.c',
+  'lvs_format.c', 'main.c', 'node_name.c', 'probe_once.c', 'service_watch.c', 'check/obstacles.c',
+  'agents/agents.c', 'agents/check_parameters.c', 'agents/conformance_test.c',
   'agents/validate_all.c', 'check/against_running.c', 'check/database_settings.c', 'check/databases.c', 'check/director.c', 'check/files.c',
   'check/filesystems.c', 'check/mirror_contents.c', 'check/ping_targets.c', 'check/postgresql.c', 'check/services.c', 'commands/active.c',
   'commands/admin.c', 'commands/agents.c', 'commands/check.c', 'commands/checks.c', 'commands/database.c', 'commands/disk.c',

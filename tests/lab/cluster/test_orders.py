@@ -131,7 +131,7 @@ def test_standby_empties_a_node_and_online_gives_it_back(pair, prober):
     client.wait_answer("alpha")
     assert client.outage(start, c.wait_quiet(client, 0.5)) < 2
     c.haven("standby", "alpha")
-    assert c.haven("standby", "beta").stdout == "done; no online node is left to run web\n"
+    assert c.haven("standby", "beta", "--force").stdout == "done; no online node is left to run web\n"
 
 
 def test_standby_can_end_by_itself(pair):

@@ -74,7 +74,7 @@ def test_standby_waits_for_both_ends_of_the_move_and_online_for_the_failback(c, 
     assert result(c, "standby", "alpha", "--wait")["finished"] and running(tmp_path) == ["beta"]
 
     (tmp_path / "hold-stop").touch()  # the group has no node left, and no owner while it stops
-    assert "has not finished stopping on beta" in result(c, "standby", "beta", "--timeout", "2s", node="alpha")["error"]
+    assert "has not finished stopping on beta" in result(c, "standby", "beta", "--force", "--timeout", "2s", node="alpha")["error"]
     (tmp_path / "hold-stop").unlink()
     assert "no online node is left to run web" in result(c, "standby", "beta", "--wait")["text"] and running(tmp_path) == []
 

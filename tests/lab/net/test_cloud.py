@@ -205,8 +205,9 @@ def test_a_switchover_is_canceled_before_the_stop_if_the_target_cannot_assign(la
     assert "UnauthorizedOperation" in wait_problem(s.c, "provider-refused", node="beta")["cause"]
     s.wait_served("alpha")
     assert s.c.watcher.none_held(s.cloud.address, began, now()) == 0 and not s.cloud.writes(began)
+    assert "UnauthorizedOperation" in s.c.haven("standby", "alpha", check=False).stderr
     s.cloud.read_only.clear()
-    s.c.haven("standby", "alpha")  # beta is still avoided, but the group has no other node
+    s.c.haven("standby", "alpha", "--force")  # beta is still avoided, but the group has no other node
     s.wait_served("beta")
 
 

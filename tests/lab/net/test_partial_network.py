@@ -53,7 +53,7 @@ def test_a_node_with_all_interfaces_gets_the_group_when_it_appears(lab, cluster,
     c = router(lab, cluster)
     c.start()
     client = prober(c.address)
-    c.haven("standby", "alpha")
+    c.haven("standby", "alpha", "--force")
     client.wait_answer("beta")
     c.wait_group("web", "beta")
     c.haven("online", "alpha")

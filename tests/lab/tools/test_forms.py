@@ -111,7 +111,7 @@ def test_a_spare_takes_over_whichever_fails(cluster):
     # both cannot run at home: the spare carries one, and that is the database
     c.haven("standby", "alpha")
     c.wait_group("web", "gamma")
-    c.haven("standby", "beta")
+    c.haven("standby", "beta", "--force")
     c.wait_group("database", "gamma")
     c.wait_group("web", state="stopped")
     assert next(g for g in c["alpha"].status()["groups"] if g["name"] == "web")["code"] == "no-capacity"

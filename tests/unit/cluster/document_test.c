@@ -177,6 +177,22 @@ static void it_says_that_the_cluster_was_founded_without_times(void **state)
         assert_false(back.auto_tuning);
 }
 
+static void a_recorded_arbiter_has_these_bytes(void **state)
+{
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        d.arbiter = (struct document_arbiter){DOCUMENT_ARBITER_WITHDRAWN, 0x01020304, 0x05060700};
+        assert_int_equal(document_encode(&d, bytes, sizeof(bytes)), n + 12);
+        assert_memory_equal(bytes + n, "\10\0\11\2\1\2\3\4\5\6\7\0", 12);
+        assert_int_equal(document_decode(bytes, n + 12, &back), 0);
+        assert_memory_equal(&back.arbiter, &d.arbiter, sizeof(d.arbiter));
+        bytes[n + 3] = DOCUMENT_ARBITER_STATE_COUNT;
+        assert_int_equal(document_decode(bytes, n + 12, &back), -EBADMSG);
+}
+
 static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state)
 {
         static struct document d, back;
@@ -394,6 +410,7 @@ int main(void)
                 cmocka_unit_test(what_is_written_reads_back),
                 cmocka_unit_test(the_largest_fits),
                 cmocka_unit_test(the_bytes_are_those_of_the_golden_file),
+                cmocka_unit_test(a_recorded_arbiter_has_these_bytes),
                 cmocka_unit_test(cut_short_or_longer_changes_nothing),
                 cmocka_unit_test(fields_of_a_later_release_are_handed_on),
                 cmocka_unit_test(an_earlier_release_reads_a_shorter_heartbeat),

@@ -1,6 +1,7 @@
 /* Listens on the TCP port of `haven apply` on request, and starts haven-admin to serve connections and to
  * distribute configuration versions. */
 #include "daemon/core/config/admin.h"
+#include "daemon/core/config/arbiter_change.h"
 
 #include "base/child/child.h"
 #include "base/duration.h"
@@ -19,6 +20,7 @@
 #define PORT_OPEN_DURATION          span_s(30)
 #define CONFIG_SYNC_RETRY_DELAY_MIN span_s(2)
 #define CONFIG_SYNC_RETRY_DELAY_MAX span_s(60)
+#define ORIGIN_LIFETIME             span_s(60)
 #define ADMIN_CONNECTIONS_MAX       (NODES_MAX + 8)
 /* Number of heartbeats that carry a request to open the TCP port for `haven apply`. It is more than one
  * because a heartbeat can be lost. */
@@ -43,6 +45,9 @@ static struct {
         struct child *sync; /* running `haven-admin sync`, or NULL */
         instant sync_at;
         span retry;
+        /* Which version the next reload installs, and who has applied it. It is valid until `origin_expires`. */
+        char origin[160];
+        instant origin_expires;
         uint32_t online; /* bit i: node i was online at the last core_admin_tick() */
 } admin;
 
@@ -291,10 +296,39 @@ json_t *core_admin_changed_resources(const struct config *old, const struct conf
         return changed;
 }
 
+void core_admin_log_reload(struct core *core, const char *changes)
+{
+        const size_t shown_max = 4;
+        bool has_origin = instant_before(instant_now(), admin.origin_expires);
+        char text[sizeof(((struct view_event *)NULL)->text) - 32];
+        size_t count = 0, shown = 0;
+
+        admin.origin_expires = INSTANT_LONG_AGO;
+        if (!changes)
+                return;
+        text_format(text, sizeof(text), "reloaded%s%s", has_origin ? " " : "",
+                    has_origin ? admin.origin : "");
+        for (size_t n; *changes; changes += n + (changes[n] == '\n'), count++) {
+                n = strcspn(changes, "\n");
+                if (count == shown && shown < shown_max &&
+                    (shown == 0 || strlen(text) + n + 2 < sizeof(text)))
+                        append_formatted(text, sizeof(text), "%s%.*s", shown++ ? "; " : ": ", (int)n,
+                                         changes);
+        }
+        char whole[sizeof(text) + 32];
+        text_trim_partial_utf8(text);
+        text_copy(whole, sizeof(whole), text);
+        if (count > shown)
+                append_formatted(whole, sizeof(whole), "; and %zu more", count - shown);
+        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0, whole);
+}
+
 void core_admin_handle_request(struct core *core, const struct request *r, struct api_reply *reply)
 {
         if (strcmp(r->operation, "check") == 0) {
                 core_reload_dry_run(core, r->duration, reply);
+        } else if (strcmp(r->operation, "record-arbiter") == 0) {
+                core_record_arbiter(core, reply);
         } else if (strcmp(r->operation, "listen") == 0) {
                 memset(admin.asks, LISTEN_REQUEST_REPEATS, sizeof(admin.asks));
                 core_admin_open_port(core);
@@ -304,8 +338,13 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
                 request_config_sync();
                 start_config_sync_if_due();
                 api_reply_send(reply, 0, "done");
+        } else if (strcmp(r->operation, "origin") == 0) {
+                text_copy(admin.origin, sizeof(admin.origin), r->about);
+                admin.origin_expires = instant_add(instant_now(), ORIGIN_LIFETIME);
+                api_reply_send(reply, 0, "done");
         } else {
-                api_reply_send(reply, -EINVAL, "the operation of admin must be check, listen or sync");
+                api_reply_send(reply, -EINVAL,
+                               "the operation of admin must be check, listen, sync or origin");
         }
 }
 

@@ -43,3 +43,6 @@ json_t *core_admin_changed_resources(const struct config *old, const struct conf
 /* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE_CONFIG, and sends
  * the result to `reply`. Changes nothing. Defined in reload.c. */
 void core_reload_dry_run(struct core *core, span confirm, struct api_reply *reply);
+/* Records a reload in the event log, with the first lines of `changes`, and with the version and its author if
+ * haven-admin has announced them. With NULL, only discards that announcement. */
+void core_admin_log_reload(struct core *core, const char *changes);

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "config/output/diff.h"
 #include "daemon/core/config/admin.h"
+#include "daemon/core/config/arbiter_change.h"
 #include "daemon/core/config/loader.h"
 #include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
@@ -24,6 +25,7 @@
 
 struct reload_report {
         FILE *to;
+        char **text; /* what has been written to `to`, after fflush() */
         int errors;
         bool dry_run; /* only test whether the reload would succeed */
 };
@@ -172,6 +174,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         core_unfence_reload(core);
         if (core_watch_reload(core) < 0)
                 abort(); /* Out of memory; the next haven-core reads the new file at startup. */
+        core_apply_drains(core, NULL);
         core_problems_resume(core);
         core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_TIME});
         core_saved_config_write(core);
@@ -215,7 +218,7 @@ static bool arbiter_allows_node_change(struct core *core, const struct config *f
                         "nodes cannot be changed by a reload while 'arbiter fence' is configured; stop havend on all nodes, install the new file, and start havend again\n");
                 return false;
         }
-        if (fresh->arbiter.type != ARBITER_DISK ||
+        if (fresh->arbiter.type != ARBITER_DISK || core_is_arbiter_change(core, fresh) ||
             (core->disk && disk_arbiter_slot_count(core->disk) >= needed))
                 return true;
         if (!core->disk || disk_arbiter_slot_count(core->disk) == 0)
@@ -269,7 +272,7 @@ static const char *apply_node_changes(struct core *core, const struct config *fr
                 fputs("(changes to other settings are not listed together with a change of nodes)\n", r->to);
                 return "";
         }
-        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded: nodes were added or removed");
+        core_admin_log_reload(core, "nodes were added or removed");
         core_schedule_restart(core, "the list of nodes has changed");
         return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
 }
@@ -293,22 +296,22 @@ static bool new_config_keeps_working_link(const struct core *core, const struct 
         return false;
 }
 
-/* Applies a change of the heartbeat links by restarting haven-core, which then opens the new links; with
+/* Applies a change of the heartbeat links or the arbiter by restarting haven-core, which then opens them; with
  * r->dry_run, only tests whether that is possible. Returns a short summary for the response, or NULL if the
  * change is rejected. */
-static const char *apply_link_changes(struct core *core, const struct config *fresh, span confirm,
-                                      const struct reload_report *r)
+static const char *apply_by_restart(struct core *core, const struct config *fresh, span confirm,
+                                    const struct reload_report *r)
 {
         FILE *to = r->to;
-        bool may = true;
+        bool may = true, same_links = config_links_equal(core->config, fresh);
 
         if (confirm.us || core->rollback_config) {
-                fprintf(to,
-                        "heartbeat link changes cannot be reverted automatically; reload without --confirm\n");
+                fprintf(to, "%s changes cannot be reverted automatically; reload without --confirm\n",
+                        same_links ? "arbiter" : "heartbeat link");
                 may = false;
         }
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                if (new_config_keeps_working_link(core, fresh, i))
+                if (same_links || new_config_keeps_working_link(core, fresh, i))
                         continue;
                 fprintf(to,
                         "node %s: this change affects every working link to the node and would disconnect it. Change one address at a time. If the node has only one address, first append a second address on all nodes (see 'reload' in haven(8))\n",
@@ -318,13 +321,14 @@ static const char *apply_link_changes(struct core *core, const struct config *fr
         if (!may)
                 return NULL;
         if (r->dry_run) {
-                fputs("the heartbeat links change\n", to);
+                fputs(same_links ? "" : "the heartbeat links change\n", to);
                 config_diff(core->config, fresh, to);
                 return "";
         }
-        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0,
-                       "reloaded: the heartbeat addresses have changed");
-        core_schedule_restart(core, "the heartbeat links have changed");
+        core_admin_log_reload(core, same_links ? "the arbiter has changed"
+                                               : "the heartbeat addresses have changed");
+        core_schedule_restart(core,
+                              same_links ? "the arbiter has changed" : "the heartbeat links have changed");
         return "reloaded; now reload the other nodes";
 }
 
@@ -403,6 +407,7 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
         if (!config_can_reload(core->config, fresh->config, on_config_error, r) ||
             !new_config_keeps_running_groups(core, fresh->config, r->to) ||
             !has_mirror_directories(core, fresh, r->to) ||
+            !core_arbiter_allows_reload(core, fresh->config, r->dry_run, r->to) ||
             !new_config_keeps_database_names(core, fresh->config, r->to) ||
             !core_locks_allow_reload(core, fresh->config, r->to) ||
             !are_resource_changes_allowed(core, fresh->config, r->to) ||
@@ -418,8 +423,8 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
         }
         if (core_renumber_nodes(core, fresh->config) < 0)
                 return NULL;
-        if (!same_links)
-                return apply_link_changes(core, fresh->config, confirm, r);
+        if (!same_links || core_is_arbiter_change(core, fresh->config))
+                return apply_by_restart(core, fresh->config, confirm, r);
         bool wrong, differs = config_diff(core->config, fresh->config, r->to) != 0;
         differs |= core_diff_ldirectord_files(core, fresh, r->to, &wrong);
         if (r->dry_run)
@@ -433,7 +438,8 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
         if (!differs)
                 return others ? "no other difference" : wrong ? NULL : no_difference;
         fresh->config = NULL;
-        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded");
+        fflush(r->to);
+        core_admin_log_reload(core, *r->text + strlen(fresh->messages));
         return core_confirm_finish_reload(core, old);
 }
 
@@ -521,7 +527,8 @@ static void complete_dry_run(struct core *core, struct reload_request *w, struct
         truncate_response(text);
         if (possible)
                 api_reply_object(w->reply, "check",
-                                 json_pack("{s:s, s:o}", "difference", text, "resources",
+                                 json_pack("{s:s, s:b, s:o}", "difference", text, "changes_arbiter",
+                                           core_is_arbiter_change(core, fresh->config), "resources",
                                            core_admin_changed_resources(core->config, fresh->config)));
         else
                 api_reply_send(w->reply, -EINVAL, text);
@@ -535,7 +542,7 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
         const char *end = NULL;
         char *text = NULL, *whole;
         size_t size;
-        struct reload_report r = {.to = open_memstream(&text, &size)};
+        struct reload_report r = {.to = open_memstream(&text, &size), .text = &text};
 
         if (!r.to)
                 abort();
@@ -550,6 +557,7 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
         if (asprintf(&whole, "%s%s", text,
                      end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
+        core_admin_log_reload(reload->core, NULL);
         if (end == no_difference && w->reply)
                 api_reply_mark_unchanged(w->reply);
         finish_request(w, end ? 0 : -EINVAL, whole);

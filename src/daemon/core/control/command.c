@@ -11,9 +11,11 @@
 #include "daemon/core/control/command_effect.h"
 #include "daemon/core/control/database.h"
 #include "daemon/core/control/detach.h"
+#include "daemon/core/control/outage.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
+#include "daemon/core/status/simulate.h"
 #include "resource/types/ocf/accept_loss.h"
 
 #include <assert.h>
@@ -130,8 +132,8 @@ static uint32_t seconds_since_2020(void)
         return seconds > 0 && seconds < INT32_MAX ? (uint32_t)seconds : 1;
 }
 
-static bool build_command(struct core *core, const struct request *c, struct cluster_command *o, char *text,
-                          size_t size)
+static bool build_command(const struct core *core, const struct request *c, struct cluster_command *o,
+                          char *text, size_t size)
 {
         char lock[NAME_SIZE + 1];
 
@@ -152,6 +154,7 @@ static bool build_command(struct core *core, const struct request *c, struct clu
         o->node = node < 0 ? NODE_NONE : (uint8_t)node;
         o->duration = c->duration;
         o->wall_clock_s = seconds_since_2020();
+        o->checked = !c->force && (o->type == COMMAND_STANDBY || o->type == COMMAND_MOVE);
         if (group < 0 || !c->resource[0])
                 return true;
         int resource = core_find_resource(core, group, c->resource, text, size);
@@ -394,9 +397,9 @@ static const char *refused_maintenance_text(const struct request *c, enum comman
         return text;
 }
 
-/* Returns the response to `haven standby`, which names the groups that have no online node left. The operator
- * may not have intended to stop these groups. */
-static const char *format_standby_response(const struct core *core, char *text, size_t size)
+/* Returns the response to `haven standby`, which names the groups that have no online node left. A standby often
+ * precedes a reboot, so the response also says if the quorum needs the node. */
+static const char *format_standby_response(const struct core *core, const char *node, char *text, size_t size)
 {
         const char *before = "done; no online node is left to run ";
         size_t used = 0;
@@ -408,6 +411,10 @@ static const char *format_standby_response(const struct core *core, char *text, 
                                             core->config->group[i].name);
                         before = ", ";
                 }
+        int index = config_find_node(core->config, node);
+        if (used == 0 && index >= 0 && !core_has_quorum_without(core, (uint8_t)index, instant_now()))
+                text_format(text, size, "done; keep havend running on %s, because the quorum needs its vote",
+                            node);
         return text;
 }
 
@@ -457,12 +464,18 @@ static const char *refused_move_text(const struct core *core, const struct reque
 static const char *format_command_response(const struct core *core, const struct request *c,
                                            enum command_error error, char *text, size_t size)
 {
+        struct cluster_command command = {0};
+
         if (error == COMMAND_OK && format_deferred_response(core, c, text, size))
+                return text;
+        if (error == COMMAND_ERR_OUTAGE && build_command(core, c, &command, text, size) &&
+            core_describe_outage(core, planned_predict_command(core->cluster, &command), command.node, text,
+                                 size))
                 return text;
         if (c->type == REQUEST_MAINTENANCE && error != COMMAND_OK)
                 return refused_maintenance_text(c, error, text, size);
         if (c->type == REQUEST_STANDBY && error == COMMAND_OK)
-                return format_standby_response(core, text, size);
+                return format_standby_response(core, c->node, text, size);
         if (c->type == REQUEST_CONFIRM_OFF && error == COMMAND_OK)
                 return format_confirm_off_response(core, c, text, size);
         if (c->type == REQUEST_MOVE && error == COMMAND_ERR_NOT_POSSIBLE)
@@ -496,6 +509,7 @@ static enum api_error to_api_error(const struct request *c, enum command_error e
         case COMMAND_ERR_OLD_RELEASE: return API_ERROR_UPGRADE_REQUIRED;
         case COMMAND_ERR_NO_DATA: return API_ERROR_NO_DATA;
         case COMMAND_ERR_LOCK_NOT_HELD: return API_ERROR_LOCK_NOT_HELD;
+        case COMMAND_ERR_OUTAGE: return API_ERROR_WOULD_STOP_GROUP;
         }
         /* An unknown error code comes from a leader that runs a newer release of haven. */
         return API_ERROR_UPGRADE_REQUIRED;
@@ -513,7 +527,7 @@ void core_on_command_done(struct core *core, const struct completed_command *don
                 const struct request *c = &core->pending[i].command;
                 if (done->error == COMMAND_OK && c->type == REQUEST_CONFIRM_OFF)
                         log_irreversible_command(core, c, "declared that the node is off");
-                char buffer[CLUSTER_TEXT_SIZE];
+                char buffer[OUTAGE_TEXT_SIZE];
                 const char *text = format_command_response(core, c, done->error, buffer, sizeof(buffer));
                 if (done->error == COMMAND_OK)
                         api_reply_send(reply, 0, text);

@@ -6,6 +6,7 @@
 #include "daemon/core/core.h"
 
 #include "base/log.h"
+#include "base/text.h"
 #include "daemon/core/config/admin.h"
 
 #include <errno.h>
@@ -28,6 +29,18 @@ static void on_command_received(void *user, const struct request *r, const struc
         core_access_log_command(user, r, by);
 }
 
+static void on_command_refused(void *user, const struct request *r, const char *why)
+{
+        struct core *core = user;
+        char what[REQUEST_TEXT_SIZE], text[sizeof(((struct view_event *)NULL)->text)];
+
+        if (r->type == REQUEST_ADMIN || core->exiting)
+                return;
+        request_describe(r, what, sizeof(what));
+        text_format(text, sizeof(text), "%s failed: %.*s", what, (int)strcspn(why, "\n"), why);
+        core_log_event(core, "order", CODE_COMMAND_REFUSED, r->group[0] ? r->group : r->node, 0, text);
+}
+
 /* Opens a control socket. The socket is read-only if `read_only` is true. */
 static int open_api_socket(struct core *core, const char *path, bool read_only)
 {
@@ -37,6 +50,7 @@ static int open_api_socket(struct core *core, const char *path, bool read_only)
                                         .explain = core_explain_group,
                                         .command = core_handle_command,
                                         .on_command = on_command_received,
+                                        .on_refusal = on_command_refused,
                                         .checks = core_watch_to_json,
                                         .lvs = core_lvs_to_json,
                                         .simulate = core_simulate,

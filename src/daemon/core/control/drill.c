@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "daemon/core/control/outage.h"
 #include "daemon/core/group/maintenance.h"
 
 #include <errno.h>
@@ -121,7 +122,7 @@ static bool has_failover_target(const struct core *core, const struct config_gro
 
 /* Returns true, with the reason in `text`, if a failover test (`haven drill`) must be refused. That is the
  * case if the test is impossible, or would interrupt the service for longer than a normal failover. */
-static bool find_drill_obstacle(const struct core *core, int group, char *text, size_t size)
+static bool find_drill_obstacle(const struct core *core, int group, bool force, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
         const struct document *d = cluster_document(core->cluster);
@@ -161,7 +162,12 @@ static bool find_drill_obstacle(const struct core *core, int group, char *text, 
                 snprintf(text, size, "no other node can take over %s now; see 'haven explain %s'", name,
                          name);
         else
-                return false;
+                return !force &&
+                       core_describe_outage(
+                               core,
+                               planned_predict_standby(core->cluster, (uint8_t)core->self,
+                                                       core->settings->group[group].with | 1ULL << group),
+                               (uint8_t)core->self, text, size);
         return true;
 }
 
@@ -239,14 +245,14 @@ static void handle_drill_end_request(struct core *core, const struct request *c,
 
 void core_handle_drill_command(struct core *core, const struct request *c, struct api_reply *reply)
 {
-        char text[320];
+        char text[OUTAGE_TEXT_SIZE];
         int group = core_find_group(core, c->group, text, sizeof(text));
 
         if (group >= 0 && strcmp(c->text, "end") == 0) {
                 handle_drill_end_request(core, c, reply);
                 return;
         }
-        if (group < 0 || find_drill_obstacle(core, group, text, sizeof(text))) {
+        if (group < 0 || find_drill_obstacle(core, group, c->force, text, sizeof(text))) {
                 api_reply_send(reply, group < 0 ? group : -EBUSY, text);
                 return;
         }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/groups/maintenance.h"
+#include "daemon/core/group/verification.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "net/address/remove.h"
@@ -214,6 +215,7 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
                 break;
         case ACTION_START:
                 core->started[a->group].adopted = core->started[a->group].failed_in_start = false;
+                core_verification_on_start(core, a->group, a->trial);
                 start_group(core, a);
                 break;
         case ACTION_ADOPT:
@@ -367,6 +369,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                         break;
                 }
                 log_check_change(core, group, (int)(check - g->check), false, text);
+                core_verification_on_failure(core, group);
                 on_check_down(core, group, bit, text);
                 break;
         }
@@ -462,6 +465,8 @@ void core_checks_reload(struct core *core, const struct config *old)
         int group;
 
         core_start_times_reindex(core, old);
+        for (size_t g = 0; g < core->config->group_count; g++)
+                core->started[g].verification.has_failed &= core->started[g].tolerated_checks != 0;
         for (size_t g = 0; core->checker && g < old->group_count; g++)
                 for (size_t i = 0; i < old->group[g].check_count; i++) {
                         uint32_t id = old->group[g].check[i].id;
@@ -566,6 +571,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 start_group_checks(core, r->group);
                 core->started[r->group].down_alerted = false;
                 core->started[r->group].down_checks = 0;
+                core_verification_update(core); /* No heartbeat may show the start with an older result. */
                 post_group_event(core, r, CLUSTER_EV_STARTED, core->started[r->group].failed_in_start);
                 break;
         case ENGINE_START_FAILED:
@@ -609,6 +615,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         case ENGINE_REPLICA_STATUS: core_replication_on_report(core, r->group); break;
         case ENGINE_RESOURCE_FAILED:
                 core->started[r->group].failed_in_start = true;
+                core_verification_on_failure(core, r->group);
                 discard_inherited_check_results(core, r->group);
                 log_resource_failure(core, r);
                 report_restart_state(core, r->group);

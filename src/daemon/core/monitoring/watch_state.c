@@ -189,6 +189,7 @@ static void on_alert_state_record(void *user, const struct alert_record *r)
         case ALERT_RECORD_GROUP_PLACEMENT:
         case ALERT_RECORD_MAINTENANCE_REASON:
         case ALERT_RECORD_FAILOVER_TEST: break;
+        case ALERT_RECORD_DRAIN: core_apply_drains(w->core, r); return;
         case ALERT_RECORD_PROBLEM:
         case ALERT_RECORD_CHECK_RESULT:
         case ALERT_RECORD_AGENT_SHARED_DATA: return; /* These records cause no notifications. */

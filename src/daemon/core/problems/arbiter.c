@@ -67,6 +67,16 @@ static const struct problem_type arbiter_state_outdated = {
                 "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
 };
 
+/* Manual: The node's configuration names another arbiter than the one in effect. No arbiter votes until all
+ * configured nodes are online with the same file. */
+static const struct problem_type arbiter_changing = {
+        .code = "arbiter-changing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy =
+                "start havend on all configured nodes with the same file, or restore the former 'arbiter' section",
+};
+
 static void raise_arbiter_fault(const struct problem_sink *to, const struct arbiter_diagnosis *d)
 {
         static const struct problem_type *const types[] = {
@@ -130,6 +140,10 @@ void core_raise_arbiter_problems(struct core *core, const struct problem_sink *t
         struct problem_sink about = *to;
         struct arbiter_diagnosis d = {0};
 
+        if (cluster_is_changing_arbiter(core->cluster))
+                problem_raise(to, &arbiter_changing,
+                              "no arbiter votes for %s, because the change of the arbiter is not complete",
+                              to->node);
         if (kind == ARBITER_NONE || kind == ARBITER_FENCE ||
             cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_ABSENT)
                 return;

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
+#include "daemon/core/group/verification.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -169,6 +170,7 @@ static void collect_problems(struct core *core)
         if (failed && !p->incomplete)
                 log_error("the list of problems is incomplete: out of memory");
         p->incomplete = failed;
+        core_verification_on_problems(core, &p->own);
         p->due = instant_add(to.now, COLLECT_INTERVAL);
 }
 
@@ -180,8 +182,10 @@ void core_problems_update(struct core *core)
                 collect_problems(core);
         /* Skip the eligibility update while problems are being collected or a reload is in progress, because
          * the problem list must not be used then. In both cases `due` is INSTANT_NEVER. */
-        if (core->problems->due.us != INSTANT_NEVER.us)
-                core_health_update(core);
+        if (core->problems->due.us == INSTANT_NEVER.us)
+                return;
+        core_health_update(core);
+        core_verification_update(core);
 }
 
 struct eligibility_state *core_eligibility_state(const struct core *core)

@@ -1,12 +1,10 @@
-/* Reports the state of this node's directors (load balancers) for `haven lvs`, and drains their real servers
- * on request. */
+/* Reports the state of this node's directors (load balancers) for `haven lvs`. */
 #include "daemon/core/core.h"
 
 #include "api/view_json.h"
 #include "resource/director/director.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -175,57 +173,4 @@ json_t *core_lvs_to_json(void *user)
                 for (size_t i = 0; (d = engine_get_director(core->engine, (int)g, i)); i++)
                         json_array_append_new(directors, director_json(&core->config->group[g], d));
         return json;
-}
-
-static size_t count_drained_servers(const struct director *d)
-{
-        const struct director_plan *plan = director_get_plan(d);
-        size_t count = 0;
-
-        for (size_t i = 0; i < plan->service_count; i++)
-                for (size_t k = 0; k < plan->service[i].server_count; k++)
-                        count += farm_server_state(director_get_farm(d), i, k) == SERVER_DRAINED;
-        return count;
-}
-
-void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply)
-{
-        bool drain = c->type == REQUEST_DRAIN, changed = false;
-        size_t places = 0;
-        char text[256];
-        struct director *d;
-        struct ip ip;
-        uint16_t port;
-
-        if (ip_parse_endpoint(c->server, &ip, &port) < 0) {
-                snprintf(text, sizeof(text),
-                         "'%s' is not a valid server address; examples: 10.0.0.11 or 10.0.0.11:80",
-                         c->server);
-                api_reply_send(reply, -EINVAL, text);
-                return;
-        }
-        for (size_t g = 0; g < core->config->group_count; g++)
-                for (size_t i = 0; (d = engine_get_director(core->engine, (int)g, i)); i++) {
-                        size_t before = count_drained_servers(d);
-                        places += director_set_drained(d, &ip, port, drain);
-                        changed |= count_drained_servers(d) != before;
-                }
-        if (!changed)
-                api_reply_mark_unchanged(reply);
-        if (places == 0) {
-                snprintf(text, sizeof(text),
-                         "no director on this node has the server %s; 'haven lvs' lists the servers",
-                         c->server);
-                api_reply_send(reply, -ENOENT, text);
-                return;
-        }
-        snprintf(text, sizeof(text), "server %s %s in %zu virtual service%s", c->server,
-                 drain ? "drained" : "accepts connections again", places, places == 1 ? "" : "s");
-        core_log_event(core, "director", drain ? CODE_SERVER_DRAINED : CODE_SERVER_UNDRAINED, "", 0, text);
-        if (drain)
-                strncat(text,
-                        "; 'haven lvs' shows the remaining connections. This affects only this node: "
-                        "drain the server on the other nodes too",
-                        sizeof(text) - strlen(text) - 1);
-        api_reply_send(reply, 0, text);
 }

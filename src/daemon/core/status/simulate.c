@@ -2,8 +2,10 @@
  * use the result to preview a command and to verify the cluster's redundancy. */
 #include "daemon/core/status/simulate.h"
 
+#include "api/view_json.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
+#include "daemon/core/control/outage.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -90,6 +92,23 @@ static json_t *scenario_to_json(const char *what, const char *group, const char 
                          quorum, "moves", moves);
 }
 
+/* Adds the reason for which the command would be refused without --force, and the groups that it would stop. */
+static json_t *add_predicted_outage(const struct core *core, const struct cluster_command *o,
+                                    json_t *scenario)
+{
+        struct planned_obstacle obstacle = planned_predict_command(core->cluster, o);
+        char text[OUTAGE_TEXT_SIZE];
+
+        if (!core_describe_outage(core, obstacle, o->node, text, sizeof(text)))
+                return scenario;
+        json_t *stops = json_array();
+        for (uint64_t left = obstacle.groups; left; left &= left - 1)
+                json_array_append_new(stops, json_string(core->config->group[__builtin_ctzll(left)].name));
+        json_object_set_new(scenario, "stops", stops);
+        json_object_set_new(scenario, "refused", view_json_string(text));
+        return scenario;
+}
+
 static json_t *simulate_node_outage(const struct core *core, uint8_t node, bool lost)
 {
         const struct what_if_scenario what = {.lost = lost ? 1ULL << node : 0,
@@ -99,8 +118,11 @@ static json_t *simulate_node_outage(const struct core *core, uint8_t node, bool 
         struct placement to[CLUSTER_GROUPS_MAX];
 
         what_if_simulate(core->cluster, &what, to, NULL);
-        return scenario_to_json(lost ? "loss" : "standby", "", node_name_or_empty(core, node), quorum,
-                                moves_to_json(core, to, what.lost, quorum));
+        json_t *json = scenario_to_json(lost ? "loss" : "standby", "", node_name_or_empty(core, node), quorum,
+                                        moves_to_json(core, to, what.lost, quorum));
+        return lost ? json
+                    : add_predicted_outage(
+                              core, &(struct cluster_command){.type = COMMAND_STANDBY, .node = node}, json);
 }
 
 static json_t *simulate_move(const struct core *core, uint8_t group, uint8_t node)
@@ -114,7 +136,11 @@ static json_t *simulate_move(const struct core *core, uint8_t group, uint8_t nod
                 scenario_to_json("move", core->settings->group[group].name, node_name_or_empty(core, node),
                                  true, moves_to_json(core, to, 0, true));
         if (to[group].to == node)
-                return json;
+                return add_predicted_outage(
+                        core,
+                        &(struct cluster_command){
+                                .type = COMMAND_MOVE, .group = core->settings->group[group].id, .node = node},
+                        json);
         json_object_set_new(json, "refused",
                             json_string(place == ELIGIBILITY_OK ? placement_reason_text(PLACEMENT_NO_CAPACITY)
                                                                 : eligibility_text(place)));

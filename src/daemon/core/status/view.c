@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/revision.h"
 #include "base/text.h"
+#include "cluster/placement/planned.h"
 #include "cluster/timing/restart_cost.h"
 #include "config/node_overrides.h"
 #include "daemon/core/config/admin.h"
@@ -236,6 +237,9 @@ static uint64_t get_nodes_running_group(const struct core *core, int group, inst
 
 static void fill_group_status(struct core *core, int group, instant now, struct view_group *v)
 {
+        static const char *const verification_names[] = {[VERIFICATION_PASSED] = "passed",
+                                                         [VERIFICATION_PENDING] = "pending",
+                                                         [VERIFICATION_FAILED] = "failed"};
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
         struct state_reason reason;
@@ -254,6 +258,9 @@ static void fill_group_status(struct core *core, int group, instant now, struct 
                 text_copy(v->node, sizeof(v->node), core->config->node[a->owner].name);
                 snprintf(v->epoch, sizeof(v->epoch), "%u.%u", a->epoch.term, a->epoch.n);
         }
+        if (state == GROUP_STARTED)
+                text_copy(v->verification, sizeof(v->verification),
+                          verification_names[planned_verification_of_group(core->cluster, (uint8_t)group)]);
         core_drill_view(core, g->name, &v->drill);
         core_failover_stats_view(core, g->id, &v->takeovers);
         v->everywhere = g->everywhere;
@@ -325,8 +332,9 @@ static void fill_quorum_status(struct core *core, instant now, struct view *v)
                   core->arbiter_text[0] ? core->arbiter_text
                   : core->config->arbiter.type == ARBITER_MAJORITY
                           ? "no tiebreaker; an even split stops the groups"
-                  : odd ? "not needed with an odd number of nodes"
-                        : "not needed yet");
+                  : s.arbiter_changing ? "not in effect yet"
+                  : odd                ? "not needed with an odd number of nodes"
+                                       : "not needed yet");
         if (strong)
                 core->arbiter_answered = s.arbiter_answered;
         v->arbiter_age_us = core->arbiter_answered.us ? span_between(core->arbiter_answered, now).us : -1;
@@ -490,6 +498,8 @@ void core_notify_status_change(struct core *core)
                 add_to_hash(&hash, cluster_group_status(core->cluster, (uint8_t)i, now, &reason));
                 add_to_hash(&hash, a ? a->owner : NODE_NONE);
                 add_to_hash(&hash, a ? a->epoch.n : 0);
+                add_to_hash(&hash, a ? (uint32_t)a->failed : 0);
+                add_to_hash(&hash, planned_verification_of_group(core->cluster, (uint8_t)i));
                 add_to_hash(&hash, a ? a->maintenance.on + a->maintenance.resource : 0);
                 add_to_hash(&hash, (uint32_t)get_nodes_running_group(core, (int)i, now));
                 add_to_hash(&hash, core_replication_digest(core, (int)i));

@@ -152,18 +152,25 @@ static void record_connection_id(struct maria_peer *p, uint64_t id)
         p->connected_at = data_now_ms();
 }
 
+/* A transaction that has changed this many rows needs about a second or more to roll back. */
+#define LONG_WRITE_ROWS 100000
+
 /* Queries the primary about its replicas: which nodes may acknowledge commits (their account
  * haven:confirm:NODE is unlocked), which are connected with which account, and which request a full copy of
- * the data. */
+ * the data. The same query finds long writes and replication from an outside source. */
 static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *result =
-                maria_query(m, "select 'open', user, 0 from mysql.global_priv where user like "
-                               "'" MARIA_SYNC_USER_PREFIX
-                               "%%' and coalesce(json_value(priv, '$.account_locked'), '0') in ('0', 'false')"
-                               " union all select 'runs', user, id from information_schema.processlist"
-                               " where command like 'Binlog Dump%%'");
+        MYSQL_RES *result = maria_query(
+                m,
+                "select 'open', user, 0 from mysql.global_priv where user like "
+                "'" MARIA_SYNC_USER_PREFIX
+                "%%' and coalesce(json_value(priv, '$.account_locked'), '0') in ('0', 'false')"
+                " union all select case when command like 'Binlog%%' then 'runs' when command like 'Slave%%' then 'source' else 'write' end, user, id"
+                " from information_schema.processlist where command like 'Binlog Dump%%' or command in ('Slave_IO', 'Slave_SQL')"
+                " or (time > 1 and lower(state) in ('copy to tmp table', 'altering table', 'enabling keys', 'repair by sorting'))"
+                " union all select 'write', '', 0 from information_schema.innodb_trx where trx_rows_modified >= %d",
+                LONG_WRITE_ROWS);
         uint32_t dump_threads = 0;
         uint8_t node;
 
@@ -171,6 +178,13 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
                 bool runs = strcmp(row[0], "runs") == 0;
 
+                d->observed.long_write |= strcmp(row[0], "write") == 0;
+                if (strcmp(row[0], "source") == 0)
+                        data_set_warning(
+                                d, DATA_WARN_OUTSIDE_SOURCE,
+                                "the primary replicates from a server outside the cluster, and a switchover or failover would end that replication");
+                if (!runs && strcmp(row[0], "open") != 0)
+                        continue;
                 dump_threads += runs;
                 if ((node = node_of_account(&d->settings, row[1], MARIA_SYNC_USER_PREFIX)) != DATA_NO_NODE) {
                         *(runs ? &m->state.semisync_nodes : &m->state.unlocked_nodes) |= UINT64_C(1) << node;

@@ -118,6 +118,7 @@ const struct data_engine data_engine = {
         .step_to_shutdown = step_to_shutdown,
         .probe = maria_probe_server,
         .kill_blocking_sessions = maria_kill_blocking_sessions,
+        .end_client_sessions = maria_end_client_sessions,
         .check_config = check_config,
         .operations = &maria_operations,
 };

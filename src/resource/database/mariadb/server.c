@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/mariadb/sessions.h"
 
 #include <errmsg.h>
 #include <errno.h>
@@ -21,9 +22,11 @@
 #define STOP_TIMEOUT_S    120
 #define START_RETRY_MS    5000
 #define DEMOTE_TIMEOUT_MS 1500
-#define UNLOCK_WAIT_MS    200
-#define UNLOCK_TIMEOUT_MS 5000
-#define LOG_SIZE_MAX      (10 << 20)
+/* How often to look for sessions to end. A busy session is committing for most of the time. */
+#define LOCK_HOLDER_ATTEMPTS 20
+#define UNLOCK_WAIT_MS       200
+#define UNLOCK_TIMEOUT_MS    5000
+#define LOG_SIZE_MAX         (10 << 20)
 
 /* Errors of a server that lacks haven-data's account. ERROR_MISSING_PRIVILEGE occurs if the server admits
  * anonymous users. */
@@ -279,19 +282,34 @@ unsigned maria_disconnect_clients(struct maria_engine *m)
                                lock_connection_id(m)));
 }
 
-/* Kills long-running statements, which would block the global read lock. A statement that is committing is
- * spared, because killing it would complete the commit without an acknowledgment. */
+/* A statement that is committing is never killed, because that would complete the commit without an
+ * acknowledgment. */
+#define NOT_COMMITTING_SQL                                                                                    \
+        " state not like 'Waiting for %%' and state not like '%%binlog%%' and state not like '%%ommit%%' and" \
+        " lower(state) not in ('', 'closing tables', 'query end', 'freeing items', 'end of update loop',"     \
+        " 'unlocking tables', 'reset for next command')"
+
+/* Kills long-running statements, which would block the global read lock. */
 static void kill_long_statements(struct maria_engine *m)
 {
-        kill_connections(
+        kill_connections(m, maria_query(m,
+                                        "select id" FROM_CLIENT_SESSIONS_SQL
+                                        " and command = 'Query' and time_ms > 200 and" NOT_COMMITTING_SQL,
+                                        lock_connection_id(m)));
+}
+
+unsigned maria_end_client_sessions(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        return kill_connections(
                 m,
-                maria_query(m,
-                            "select id" FROM_CLIENT_SESSIONS_SQL
-                            " and command = 'Query' and time_ms > 200 and state not like 'Waiting for %%' and"
-                            " state not like '%%binlog%%' and state not like '%%ommit%%' and"
-                            " lower(state) not in ('', 'closing tables', 'query end', 'freeing items',"
-                            " 'end of update loop', 'unlocking tables', 'reset for next command')",
-                            lock_connection_id(m)));
+                maria_query(
+                        m,
+                        "select id" FROM_CLIENT_SESSIONS_SQL
+                        " and (command = 'Sleep' or (command in ('Query', 'Execute') and" NOT_COMMITTING_SQL
+                        "))",
+                        lock_connection_id(m)));
 }
 
 static bool has_commits_awaiting_ack(struct maria_engine *m)
@@ -354,8 +372,12 @@ static bool block_writes(struct data_context *d)
                 return false;
         if (m->lock_conn == NULL || m->writes_paused) {
                 kill_long_statements(m);
-                if (!maria_execute(m, "set global read_only = 1") || !maria_lock_writes(d))
+                if (!maria_execute(m, "set global read_only = 1") || !maria_lock_writes(d)) {
+                        /* A session can hold a table lock between its statements, and MariaDB does not show which. */
+                        for (int i = 0; i < LOCK_HOLDER_ATTEMPTS; i++, usleep(2000))
+                                (void)maria_end_client_sessions(d);
                         return false;
+                }
                 m->writes_paused = false;
         }
         return !has_commits_awaiting_ack(m);
@@ -381,11 +403,17 @@ enum data_step_result maria_demote(struct data_context *d)
                 data_set_status(d, "the server no longer accepts writes");
                 return DATA_STEP_DONE;
         }
-        if (data_now_ms() > m->transition_start + DEMOTE_TIMEOUT_MS) {
-                data_log_event(
-                        d,
-                        "killing the server, because commits that are waiting for a replica's acknowledgment prevent it from becoming read-only; the waiting clients get an error");
-                maria_kill_server(d);
+        /* While no commit is stuck, the server is only rolling back, and a kill would make that take longer. */
+        uint64_t stuck_since = m->last_ack_at > m->transition_start ? m->last_ack_at : m->transition_start;
+        if (data_now_ms() <= stuck_since + DEMOTE_TIMEOUT_MS) {
+                data_set_status(d, "waiting for writes to end or to be rolled back");
+                return DATA_STEP_PENDING;
         }
+        data_log_event(
+                d, "killing the server, because %s; the waiting clients get an error",
+                m->state.responsive
+                        ? "commits that are waiting for a replica's acknowledgment prevent it from becoming read-only"
+                        : "it does not respond to the request to become read-only");
+        maria_kill_server(d);
         return DATA_STEP_PENDING;
 }

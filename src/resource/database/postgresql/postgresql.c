@@ -515,6 +515,7 @@ const struct data_engine data_engine = {.name = "postgresql",
                                         .step_as_primary = pg_step_as_primary,
                                         .probe = pg_probe_server,
                                         .kill_blocking_sessions = pg_kill_blocking_sessions,
+                                        .end_client_sessions = pg_end_client_sessions,
                                         .step_to_shutdown = step_to_shutdown,
                                         .operations = &pg_operations,
                                         .check_config = pg_check_config};

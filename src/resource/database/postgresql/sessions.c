@@ -193,6 +193,21 @@ unsigned pg_kill_blocking_sessions(struct data_context *d)
         return ended;
 }
 
+/* Spares haven's own sessions, because the end of a probe would count as a failure. */
+unsigned pg_end_client_sessions(struct data_context *d)
+{
+        static const char sql[] = "select pg_terminate_backend(pid) from pg_stat_activity "
+                                  "where backend_type = 'client backend' and pid <> pg_backend_pid() "
+                                  "and not (client_addr is null and application_name like 'haven%')";
+        const struct pg_engine *pg = pg_get_engine(d);
+        PGresult *rows =
+                pg->state.responsive ? pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL) : NULL;
+        unsigned ended = (unsigned)PQntuples(rows);
+
+        PQclear(rows);
+        return ended;
+}
+
 /* The server no longer accepts connections, so the senders are found by their process titles: "postgres:
  * 15/main: walsender USER DATABASE HOST(PORT) ...". */
 void pg_kill_external_wal_senders(struct data_context *d)

@@ -169,3 +169,18 @@ bool resource_group_is_restarting(const struct resource_group *g)
 {
         return g->was_fully_started && (g->recovering || g->reloading);
 }
+
+void resource_group_forbid_restarts(struct resource_group *g, bool forbidden)
+{
+        g->restarts_forbidden = forbidden;
+}
+
+enum engine_progress resource_group_get_progress(const struct resource_group *g)
+{
+        if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->stop_queue_count > 0)
+                return ENGINE_PROGRESS_NOT_UP;
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->state != RESOURCE_STARTED && !group_runs_without(g, g->resource[i]))
+                        return ENGINE_PROGRESS_NOT_UP;
+        return group_lacks_needed_resource(g) ? ENGINE_PROGRESS_UP_IN_PART : ENGINE_PROGRESS_UP;
+}

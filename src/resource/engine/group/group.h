@@ -29,6 +29,8 @@ void resource_group_enable_early_release(struct resource_group *g);
 void resource_group_allow_partial_start(struct resource_group *g, bool allowed);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
 bool resource_group_is_restarting(const struct resource_group *g);
+void resource_group_forbid_restarts(struct resource_group *g, bool forbidden);
+enum engine_progress resource_group_get_progress(const struct resource_group *g);
 bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool keep);
 void resource_group_renew_lease(struct resource_group *g);
 void resource_group_on_lease_expired(struct resource_group *g);

@@ -113,8 +113,9 @@ struct resource_group {
         /* The maintenance settings in effect. `maintenance.group` is also true while the whole cluster is in
          * maintenance. */
         struct engine_maintenance maintenance;
-        bool ignores_failures; /* The group has `on-failure = ignore`. */
-        bool recovering;       /* Resources are being restarted after a failure. */
+        bool ignores_failures;   /* The group has `on-failure = ignore`. */
+        bool recovering;         /* Resources are being restarted after a failure. */
+        bool restarts_forbidden; /* See engine_forbid_restarts(). */
         int restart_max;
         span restart_window;
         size_t restart_count;

@@ -44,7 +44,7 @@ static bool has_restart_left(struct resource_group *g)
         g->restart_count -= old;
         if (old > 0)
                 memmove(g->restarts, g->restarts + old, g->restart_count * sizeof(*g->restarts));
-        return g->restart_count < (size_t)g->restart_max;
+        return !g->restarts_forbidden && g->restart_count < (size_t)g->restart_max;
 }
 
 void group_abandon_start_or_recovery(struct resource_group *g)

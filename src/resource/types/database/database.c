@@ -31,8 +31,10 @@
 /* If a resource that uses the data has not stopped after this time, haven assumes that the resource is
  * blocked in a write that no replica will confirm. See may_abort_pending_writes(). */
 #define BLOCKED_WRITE_TIMEOUT span_s(10)
-#define TICK_INTERVAL         span_ms(500)
-#define HUNG_KILL_TIMEOUT     span_s(3) /* The time for haven-data to kill a hung primary. */
+/* How long the services that use a database may take to stop before its sessions are ended. */
+#define SESSION_GRACE_TIME span_s(2)
+#define TICK_INTERVAL      span_ms(500)
+#define HUNG_KILL_TIMEOUT  span_s(3) /* The time for haven-data to kill a hung primary. */
 
 struct database_resource {
         struct resource r;
@@ -222,6 +224,8 @@ static struct data_desired_state build_desired_state(const struct database_resou
         w.goal = DATA_GOAL_PRIMARY;
         w.epoch = resource_epoch(&c->r);
         w.owner = (uint8_t)c->r.context->setup.self;
+        w.evict = c->users_stopping &&
+                  instant_reached(instant_now(), instant_add(c->users_stopping_since, SESSION_GRACE_TIME));
         w.wait = k->wait;
         w.may_join = k->may_join;
         return w;
@@ -232,7 +236,7 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
         return a->goal == b->goal && epoch_equal(a->epoch, b->epoch) && a->owner == b->owner &&
                a->wait == b->wait && a->may_join == b->may_join && a->set == b->set &&
                a->serial == b->serial && a->committed == b->committed && a->mark == b->mark &&
-               a->begin == b->begin && a->alone == b->alone && a->lost == b->lost &&
+               a->begin == b->begin && a->alone == b->alone && a->lost == b->lost && a->evict == b->evict &&
                epoch_equal(a->switchover, b->switchover) && epoch_equal(a->hung, b->hung) &&
                a->strict == b->strict && a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&

@@ -177,6 +177,16 @@ static const struct problem_type connection_refused = {
                 "fix the error that is shown as the cause (the kernel log has DRBD's own message); haven then reconnects automatically",
 };
 
+/* Manual: For 5 s, the MariaDB primary has replicated from a server outside the cluster. haven does not move
+ * that connection with the primary role, and refuses planned switchovers meanwhile. */
+static const struct problem_type outside_source = {
+        .code = "data-outside-source",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "before a switchover, run STOP ALL SLAVES and RESET SLAVE ... ALL on the primary; then set the connection up on the new primary",
+};
+
 static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_UNSAFE_COMMITS] = &unsafe_commits,
         [DATA_WARN_LOG_NOT_ARCHIVED] = &archive_failing,
@@ -193,6 +203,7 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_SLOTS_MISSING] = &slot_missing,
         [DATA_WARN_REPLICATION_REFUSED] = &connection_refused,
         [DATA_WARN_SLOTS_LOST] = &slot_lost,
+        [DATA_WARN_OUTSIDE_SOURCE] = &outside_source,
 };
 
 static bool is_serving(const struct data_observed_state *is)

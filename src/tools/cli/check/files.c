@@ -9,12 +9,11 @@
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
 #include "net/heartbeat/key.h"
+#include "tools/cli/check/obstacles.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ifaddrs.h>
 #include <limits.h>
-#include <net/if.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -110,46 +109,17 @@ static void check_heartbeat_addresses(const struct config *c, int self)
         }
 }
 
-/* Returns false if no interface of this machine is in a subnet that contains `ip`. */
-static bool is_in_local_subnet(const struct ip *ip)
+/* Warns if the resource cannot start on this machine. Also warns if it replicates data through the default VRF
+ * while the node's address is in another VRF. */
+static void check_resource_on_node(const struct config_node *n, const struct config_group *g,
+                                   const struct config_resource *r)
 {
-        struct ifaddrs *all;
-        bool found = false;
-
-        if (getifaddrs(&all) == -1)
-                return true;
-        for (const struct ifaddrs *a = all; a && !found; a = a->ifa_next) {
-                struct ip here, mask;
-                if (!a->ifa_addr || !a->ifa_netmask || a->ifa_addr->sa_family != ip->family)
-                        continue;
-                ip_from_sockaddr(a->ifa_addr, &here);
-                ip_from_sockaddr(a->ifa_netmask, &mask);
-                found = ip_same_network(&here, ip, ip_mask_bits(&mask));
-        }
-        freeifaddrs(all);
-        return found;
-}
-
-/* Warns if the network interface of a resource is missing, because the resource would wait for it forever.
- * Also warns if the resource replicates data through the default VRF while the node's address is in another
- * VRF. */
-static void check_resource_interface(const struct config_node *n, const struct config_group *g,
-                                     const struct config_resource *r)
-{
-        const char *device = config_local_interface(n, config_resource_interface(r)),
-                   *kind = config_resource_type_name(r->kind);
+        const char *kind = config_resource_type_name(r->kind);
         const struct ip *own = config_node_local_ip(n);
-        char text[IP_TEXT_SIZE];
+        char text[IP_TEXT_SIZE], obstacle[OBSTACLE_TEXT_SIZE];
 
-        if (device[0] && if_nametoindex(device) == 0)
-                fprintf(stderr,
-                        "on this machine: group %s: %s %s: interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting\n",
-                        g->name, kind, r->name, device);
-        if (r->kind == RESOURCE_ADDRESS && !device[0] && r->address.prefix < 8 * ip_size(&r->address.ip) &&
-            own && cli_is_local_address(ip_format(own, text)) && !is_in_local_subnet(&r->address.ip))
-                fprintf(stderr,
-                        "on this machine: group %s: address %s: no interface is in the subnet of this address, so the group cannot start here; name the interface in the 'device' setting\n",
-                        g->name, r->name);
+        if (cli_find_missing_device(n, g, r, own && cli_is_local_address(ip_format(own, text)), obstacle))
+                fprintf(stderr, "on this machine: group %s: %s %s: %s\n", g->name, kind, r->name, obstacle);
         if (r->kind == RESOURCE_DRBD && r->drbd.link > 1 && (size_t)r->drbd.link <= n->address_count)
                 own = config_local_ip(n, &n->address[r->drbd.link - 1]);
         if ((config_type_is_replicated(r->kind) || r->kind == RESOURCE_GLUSTER) && vrf_for_local_address(own))
@@ -158,33 +128,23 @@ static void check_resource_interface(const struct config_node *n, const struct c
                         g->name, kind, r->name, ip_format(own, text));
 }
 
-static void check_interfaces(const struct config *c, int self)
+static void check_resources_on_node(const struct config *c, int self)
 {
         for (size_t g = 0; self >= 0 && g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (memchr(c->group[g].node, self, c->group[g].node_count))
-                                check_resource_interface(&c->node[self], &c->group[g],
-                                                         &c->group[g].resource[i]);
+                                check_resource_on_node(&c->node[self], &c->group[g],
+                                                       &c->group[g].resource[i]);
 }
 
-/* Warns about missing disks and disk encryption key files of the group's file systems. These are not errors,
- * because a disk may be attached later. Logical volumes are skipped, because an inactive volume has no device
- * file. */
-static void check_disks_exist(const struct config_group *g, int self)
+/* Warns about missing disk encryption key files of the group's file systems. */
+static void check_disk_keys(const struct config_group *g)
 {
-        bool here = self >= 0 && memchr(g->node, self, g->node_count);
         struct stat st;
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                if (r->kind != RESOURCE_FILESYSTEM)
-                        continue;
-                if (here && is_file_missing(r->filesystem.device) &&
-                    config_lvm_prefix_length(r->filesystem.device) == 0 && !config_replicated_resource(g))
-                        fprintf(stderr,
-                                "on this machine: filesystem %s: device %s does not exist; attach the shared disk to this machine, or correct the 'device' setting\n",
-                                r->name, r->filesystem.device);
-                if (!r->filesystem.key[0])
+                if (r->kind != RESOURCE_FILESYSTEM || !r->filesystem.key[0])
                         continue;
                 if (is_file_missing(r->filesystem.key))
                         fprintf(stderr,
@@ -264,11 +224,11 @@ bool cli_check_referenced_files(const struct config *c, bool installed)
                 good &= validate_secret_file("alert", c->alert[i].name, c->alert[i].secret_file, false);
         }
         for (size_t i = 0; i < c->group_count; i++) {
-                check_disks_exist(&c->group[i], self);
+                check_disk_keys(&c->group[i]);
                 check_mirror_dirs_exist(&c->group[i], self);
         }
         check_heartbeat_addresses(c, self);
-        check_interfaces(c, self);
+        check_resources_on_node(c, self);
         cli_check_ping_targets(c, self);
         cli_check_ip_forwarding(c, self);
         cli_check_services(c, self);

@@ -1,4 +1,4 @@
-/* `haven apply`, `haven rotate-key` and `haven report`. This file checks the arguments; haven-admin does the
+/* `haven apply`, `haven edit`, `haven rotate-key` and `haven report`. This file checks the arguments; haven-admin does the
  * work (tools/admin/admin.h). */
 #include "tools/cli/connection.h"
 
@@ -83,14 +83,18 @@ enum cli_status command_apply(const struct command *command, const struct argume
                 return command_usage_error(command, "--list can be combined only with --json");
         if (a->count && !a->positional[0][0])
                 return command_usage_error(command, "FILE is empty");
+        if (strcmp(command->name, "edit") == 0 && a->given[OPTION_JSON] && !a->given[OPTION_YES])
+                return command_usage_error(command, "--json requires --yes");
         if (a->given[OPTION_LIST])
                 return exec_haven_admin(a, "history", json_object());
-        return exec_haven_admin(a, "apply",
-                                json_pack("{s:s, s:s, s:I, s:I, s:b, s:b}", "file",
+        return exec_haven_admin(a, command->name,
+                                json_pack("{s:s, s:s, s:I, s:I, s:b, s:b, s:b, s:b, s:b}", "file",
                                           a->count ? a->positional[0] : "", "remove_node",
                                           removed ? removed : "", "restore", number, "confirm_ms",
                                           (json_int_t)span_to_ms(confirm), "force", a->given[OPTION_FORCE],
-                                          "dry_run", a->given[OPTION_DRY_RUN]));
+                                          "dry_run", a->given[OPTION_DRY_RUN], "no_wait",
+                                          a->given[OPTION_NO_WAIT], "replace_files",
+                                          a->given[OPTION_REPLACE_FILES], "yes", a->given[OPTION_YES]));
 }
 
 bool cli_apply_config_file(const char *socket, const char *path)

@@ -198,6 +198,25 @@ static void print_group_failover_policy(const struct config *c, const struct con
         print_mirror_data_loss(g);
 }
 
+/* Prints what an automatic failback costs the clients, if it does more than move addresses. */
+static void print_failback_cost(const struct config_group *g)
+{
+        const struct config_resource *costly = config_replicated_resource(g);
+
+        if (g->failback != FAILBACK_AUTO || g->everywhere || g->node_count < 2)
+                return;
+        for (const struct config_resource *r = g->resource; !costly && r < g->resource + g->resource_count;
+             r++)
+                if (resource_type_of(r)->runs_user_program && !r->warm && !config_resource_is_independent(r))
+                        costly = r;
+        if (costly)
+                printf("  a failback %s %s %s a second time after a failover; to choose the time yourself, set failback = manual\n",
+                       config_type_is_replicated(costly->kind) ? "disconnects the clients of" : "restarts",
+                       config_resource_type_name(costly->kind), costly->name);
+        else if (g->reads[0])
+                printf("  a failback disconnects the readers a second time; to avoid that, set failback = manual\n");
+}
+
 /* Prints whether the quorum setup prevents split brain, in the same terms as `haven status`. Also says
  * whether an arbiter (quorum tiebreaker) must be added or removed when the number of nodes changes. */
 static void print_quorum_guarantee(const struct config *c)
@@ -208,15 +227,15 @@ static void print_quorum_guarantee(const struct config *c)
                 return;
         if (c->node_count % 2)
                 printf("quorum: a majority of the nodes, which prevents split brain; if you change to an "
-                       "even number of nodes, you must add an arbiter while havend is stopped on all nodes\n");
+                       "even number of nodes, add an arbiter in the same change\n");
         else if (c->arbiter.type == ARBITER_MAJORITY)
                 printf("arbiter majority (strong): quorum is %zu of the %zu nodes, which prevents split brain; "
                        "if half of the nodes fail or are cut off, the groups stop\n",
                        c->node_count / 2 + 1, c->node_count);
         else if (config_arbiter_is_strong(c->arbiter.type))
                 printf("arbiter %s (strong): quorum is a majority of the nodes and the arbiter, which "
-                       "prevents split brain; if you change to an odd number of nodes, you must remove the "
-                       "arbiter while havend is stopped on all nodes\n",
+                       "prevents split brain; if you change to an odd number of nodes, remove the "
+                       "arbiter in the same change\n",
                        kind);
         else if (c->arbiter.type == ARBITER_NONE)
                 printf("arbiter none (weak): a network partition can run a group on both sides (split "
@@ -457,6 +476,7 @@ enum cli_status command_check(const struct command *command, const struct argume
                 print_arbiter_disk_limits(c);
                 for (size_t i = 0; i < c->group_count; i++) {
                         print_group_failover_policy(c, &c->group[i]);
+                        print_failback_cost(&c->group[i]);
                         cli_describe_directors(&c->group[i]);
                         cli_describe_filesystems(&c->group[i]);
                 }

@@ -399,7 +399,7 @@ static enum cli_status run_disk_show(const struct arguments *a, const char *path
 
 enum cli_status command_disk(const struct command *command, const struct arguments *a)
 {
-        if (a->given[OPTION_JSON] && cli_has_word("init clear", a->positional[0]) && !cli_result_begin())
+        if (a->given[OPTION_JSON] && text_has_word("init clear", a->positional[0]) && !cli_result_begin())
                 return CLI_FAILED;
         if (strcmp(a->positional[0], "clear") == 0)
                 return cli_result_mark_changed_if_ok(command_disk_clear(a, a->positional[1]));

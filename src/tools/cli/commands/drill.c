@@ -6,6 +6,7 @@
 #include "api/view_json.h"
 #include "api/view_text.h"
 #include "base/duration.h"
+#include "base/text.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -41,7 +42,8 @@ static enum cli_status send_drill_request(const struct drill_context *d, const c
 
         if (outage.us)
                 json_object_set_new(request, "for", json_string(span_format(outage, duration)));
-        enum cli_status status = cli_request(d->args->socket, request, CLI_QUERY_TIMEOUT_S * 2, &answer);
+        enum cli_status status = cli_request(d->args->socket, cli_add_force(d->args, request),
+                                             CLI_QUERY_TIMEOUT_S * 2, &answer);
         if (status != CLI_OK)
                 return status;
         const char *message = json_string_value(json_object_get(answer, "text"));
@@ -103,7 +105,7 @@ static enum cli_status find_active_node(const struct drill_context *d, char node
                 if (g && strcmp(g->state, "started") == 0)
                         snprintf(node, NAME_SIZE, "%s", g->node);
                 *ret_lost = !g || strcmp(g->state, "failed") == 0 || strcmp(g->state, "blocked") == 0 ||
-                            (d->to[0] && cli_has_word(g->failed_on, d->to));
+                            (d->to[0] && text_has_word(g->failed_on, d->to));
         }
         if (status == CLI_OK)
                 json_decref(answer);

@@ -4,6 +4,8 @@
 
 #include "api/view_json.h"
 #include "base/instant.h"
+#include "base/text.h"
+#include "tools/cli/goal.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,6 +21,7 @@ struct move_request {
         const char *group;
         const char *node; /* target node; NULL for any node except `original_node` */
         char original_node[NAME_SIZE];
+        struct service_watch watch; /* the group, if it ran beforehand */
 };
 
 #define PROGRESS_LINE_SIZE (2 * NAME_SIZE + 384)
@@ -27,7 +30,9 @@ struct move_progress {
         instant start;
         instant last_transition; /* last time at which the group was seen starting or stopping */
         bool assigned;           /* the group has been assigned to the target node at some point */
-        bool delay_explained;    /* the reason for a delay has been printed */
+        bool failed_on_target;
+        bool will_return;                      /* the original node can take the group back */
+        bool delay_explained;                  /* the reason for a delay has been printed */
         char last_printed[PROGRESS_LINE_SIZE]; /* the progress line that was printed last */
 };
 
@@ -120,11 +125,14 @@ static bool has_move_failed(const struct view *v, const struct move_request *w, 
                 snprintf(text, size, "%s will move when maintenance ends ('haven maintenance off')", g->name);
         else if (still && !p->assigned && g->maintenance[0] && strcmp(g->maintenance, "resource") != 0)
                 snprintf(text, size, "%s will move when its maintenance ends; see 'haven status'", g->name);
-        else if (w->node && cli_has_word(g->failed_on, w->node))
+        else if (w->node && text_has_word(g->failed_on, w->node))
                 snprintf(text, size,
                          "%s failed to start on %s; see 'haven events --all' for the cause, fix it, then "
                          "run 'haven clear %s'",
                          g->name, w->node, g->name);
+        else if (p->failed_on_target)
+                snprintf(text, size, "%s failed on the new node; see 'haven events --all %s' for the cause",
+                         g->name, g->name);
         else if (still && !is_started(g))
                 snprintf(text, size, "%s is %s: %.200s", g->name, g->state,
                          g->text[0] ? g->text : "see 'haven events' for the cause");
@@ -145,16 +153,21 @@ static bool is_move_finished(const struct view *v, const struct move_request *w,
 {
         const struct view_group *g = view_find_group(v, w->group);
         instant now = instant_now();
-        char why[400];
+        char why[SERVICE_TEXT_SIZE];
+        enum service_state service = service_watch_evaluate(&w->watch, v, why);
+        bool has_arrived = g && is_assigned_to_target(w, g) && is_started(g);
 
-        if (!g || !is_group_settled(g))
+        if (!g || !is_group_settled(g) || (has_arrived && service == SERVICE_PENDING))
                 p->last_transition = now;
         if (g)
                 print_move_progress(g, p->last_printed);
         *ret_status = CLI_OK;
-        if (g && is_assigned_to_target(w, g) && is_started(g))
+        if (has_arrived && service == SERVICE_VERIFIED)
                 return true;
         p->assigned |= g && is_assigned_to_target(w, g);
+        p->failed_on_target = service == SERVICE_FAILED;
+        p->will_return =
+                g && service_node_is_eligible(g, w->original_node) && strcmp(g->code, "stop-failed") != 0;
         if (has_move_failed(v, w, g, p, why, sizeof(why)))
                 *ret_status = cli_fail("%s", why);
         else if (span_between(p->start, now).us >= span_s(MOVE_TIMEOUT_S).us)
@@ -203,6 +216,8 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
                 free(v);
         }
         connection_close(&c);
+        if (p.failed_on_target && p.will_return)
+                goal_wait_for_return(&w->watch, a->socket);
         return status;
 }
 
@@ -218,6 +233,8 @@ static enum cli_status record_current_owner(const struct arguments *a, struct mo
 
         if (g)
                 snprintf(w->original_node, sizeof(w->original_node), "%s", g->node);
+        if (g && is_started(g))
+                service_watch_add(&w->watch, g, false);
         json_decref(answer);
         free(v);
         return status;
@@ -244,7 +261,7 @@ enum cli_status command_move(const struct command *command, const struct argumen
         request = json_pack("{s:s, s:s, s:s*}", "command", "move", "group", w.group, "node", w.node);
         if (a->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
-        status = cli_request(a->socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
+        status = cli_request(a->socket, cli_add_force(a, request), CLI_COMMAND_TIMEOUT_S, &answer);
         if (status != CLI_OK)
                 return status;
         const char *text = json_string_value(json_object_get(answer, "text"));

@@ -44,6 +44,20 @@ static void print_command_accepted(const struct arguments *a, struct goal *goal,
                 printf("%s\n", text);
 }
 
+/* Brings the node online again, because one of its groups has not come up elsewhere. */
+static void undo_standby(const struct arguments *a, const struct goal *goal)
+{
+        json_t *answer;
+
+        if (cli_request(a->socket, json_pack("{s:s, s:s}", "command", "online", "node", goal->node),
+                        CLI_COMMAND_TIMEOUT_S, &answer) != CLI_OK)
+                return;
+        json_decref(answer);
+        cli_result_set("undone", json_true());
+        (void)cli_fail("the standby was undone, and %s is online again", goal->node);
+        goal_wait_for_return(&goal->watch, a->socket);
+}
+
 /* Sends a command whose effect takes time, such as "start". With --wait or --timeout, then waits until the
  * cluster is in the state that `goal` describes. Takes over the reference to `request`. */
 static enum cli_status send_command_maybe_wait(const struct command *command, const struct arguments *a,
@@ -68,6 +82,7 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
         if (status != CLI_OK)
                 return status;
         const char *text = json_get_string(answer, "text");
+        bool changed = !json_is_false(json_object_get(answer, "changed"));
         if (!waits)
                 print_command_accepted(a, goal, text);
         else if (strncmp(text, "done; ", 6) == 0)
@@ -77,6 +92,8 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
                 return CLI_OK;
         status = goal_wait(goal, a->socket, timeout);
         cli_result_set("finished", json_boolean(status == CLI_OK));
+        if (status != CLI_OK && changed && goal->needs_undo)
+                undo_standby(a, goal);
         return status;
 }
 
@@ -126,6 +143,33 @@ enum cli_status command_restart_resource(const struct command *command, const st
                                                   "resource", a->positional[1]));
 }
 
+/* Prints what `haven standby` would do. Fails if the command would be refused. */
+static enum cli_status predict_standby(const struct arguments *a)
+{
+        json_t *answer, *found = NULL;
+        enum cli_status status = cli_request(a->socket, new_request("foresee", "node", a->positional[0]),
+                                             CLI_QUERY_TIMEOUT_S, &answer);
+        const json_t *cases = json_object_get(answer, "cases");
+
+        for (size_t i = 0; i < json_array_size(cases); i++)
+                if (strcmp(json_get_string(json_array_get(cases, i), "what"), "standby") == 0)
+                        found = json_array_get(cases, i);
+        const json_t *moves = json_object_get(found, "moves");
+        for (size_t i = 0; i < json_array_size(moves); i++) {
+                const char *to = json_get_string(json_array_get(moves, i), "to");
+                printf("%s would %s%s\n", json_get_string(json_array_get(moves, i), "group"),
+                       to[0] ? "move to " : "stop", to);
+        }
+        if (json_object_get(found, "stops"))
+                cli_result_set("stops", json_incref(json_object_get(found, "stops")));
+        if (json_get_string(found, "refused")[0] && !a->given[OPTION_FORCE])
+                status = cli_fail("%s", json_get_string(found, "refused"));
+        else if (status == CLI_OK)
+                puts("the standby would be accepted; nothing was changed (--dry-run)");
+        json_decref(answer);
+        return status;
+}
+
 enum cli_status command_node_action(const struct command *command, const struct arguments *a)
 {
         const char *duration = NULL;
@@ -142,10 +186,14 @@ enum cli_status command_node_action(const struct command *command, const struct 
         }
         struct goal goal = {.type = strcmp(command->name, "standby") == 0 ? GOAL_NODE_STANDBY
                                                                           : GOAL_NODE_ONLINE,
-                            .node = a->positional[0]};
+                            .node = a->positional[0],
+                            .forced = a->given[OPTION_FORCE]};
+        if (a->given[OPTION_DRY_RUN])
+                return predict_standby(a);
         return send_command_maybe_wait(
                 command, a,
-                add_request_member(new_request(command->name, "node", a->positional[0]), "for", duration),
+                cli_add_force(a, add_request_member(new_request(command->name, "node", a->positional[0]),
+                                                    "for", duration)),
                 &goal);
 }
 

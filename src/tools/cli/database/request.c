@@ -123,9 +123,10 @@ static json_t *request_or_fail(struct cli_db_context *run, const char *node, jso
 
 bool cli_db_send_group_command(struct cli_db_context *run, const char *command, const char *node)
 {
+        json_t *request =
+                json_pack("{s:s, s:s, s:s*}", "command", command, "group", run->group, "node", node);
         json_t *answer = request_or_fail(
-                run, "",
-                json_pack("{s:s, s:s, s:s*}", "command", command, "group", run->group, "node", node));
+                run, "", strcmp(command, "move") == 0 ? cli_add_force(run->arguments, request) : request);
 
         json_decref(answer);
         return answer != NULL;

@@ -60,13 +60,12 @@ static bool add_node_to_config(struct invitation *v, const char *name, char *con
 
 /* Checks that growing the cluster to `nodes` nodes does not require a different arbiter (quorum tiebreaker)
  * from the one that havend is running with. For example, a cluster with an odd number of nodes must have no
- * arbiter. A reload can add nodes, but cannot change the arbiter. On failure, prints the reason and returns
+ * arbiter. Only `haven apply` can change the arbiter. On failure, prints the reason and returns
  * false. */
 static bool check_arbiter_unchanged(const struct invitation *v, size_t nodes)
 {
         const struct config *c = v->config;
-        bool odd = nodes % 2, leaves = odd && c->arbiter.type != ARBITER_NONE;
-        const char *wants = config_arbiter_type_name(odd ? ARBITER_NONE : c->arbiter.type);
+        const char *wants = config_arbiter_type_name(nodes % 2 ? ARBITER_NONE : c->arbiter.type);
         json_t *answer = cli_request_quietly(v->socket, "status"),
                *quorum = json_object_get(json_object_get(answer, "view"), "quorum");
         const char *runs = json_string_value(json_object_get(quorum, "arbiter"));
@@ -74,9 +73,8 @@ static bool check_arbiter_unchanged(const struct invitation *v, size_t nodes)
 
         if (!stays)
                 cli_fail(
-                        "havend is running with arbiter %s, but %zu nodes require arbiter %s, and the arbiter cannot change while the cluster runs. Stop havend on all nodes, %s%s%srepeat this command, then start havend",
-                        runs, nodes, wants, leaves ? "remove the arbiter from " : "", leaves ? v->path : "",
-                        leaves ? ", " : "");
+                        "havend is running with arbiter %s, but %zu nodes require arbiter %s. Add the node to %s and %s the 'arbiter' section, run 'haven apply', and repeat this command at once",
+                        runs, nodes, wants, v->path, nodes % 2 ? "remove" : "adjust");
         json_decref(answer);
         return stays;
 }

@@ -122,8 +122,8 @@ const EFFECTS = {
     clear: (o) => `${o.group} may run again on the nodes where it has failed. An earlier move is canceled, so the group might move at once.`,
     ack: () => "No further alerts are sent about the current failures until the services have recovered.",
     enable: () => "Alerts are sent again.",
-    drain: (o) => `This node sends no new connections to ${o.server}. Other nodes are not affected: drain the server there too.`,
-    undrain: (o) => `This node sends connections to ${o.server} again if its health checks succeed.`,
+    drain: (o) => `No node sends new connections to ${o.server}.`,
+    undrain: (o) => `${o.server} receives connections again if its health checks succeed.`,
 };
 
 async function wishFor(title, order) {

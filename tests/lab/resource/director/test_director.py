@@ -136,7 +136,7 @@ def test_the_core_waits_for_no_disk_that_has_files_of_ldirectord(cluster, lab):
     core = node.pid("core")
     hang = Hang(node.machine, disk)
     wait_for(lambda: hang.waiting(core) == 2, 30, "both threads that look at files wait")
-    node.haven("standby", "alpha")
+    node.haven("standby", "alpha", "--force")
     c.wait_group("web", "beta")
     node.haven("online", "alpha")
     c.wait_group("lb", "alpha")

@@ -181,6 +181,25 @@ static void partial_groups_are_sent_as_recorded(void **state)
         assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
 }
 
+static void verifications_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-planned.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.command =
+                (struct cluster_command){.type = COMMAND_STANDBY, .id = 5, .node = 1, .checked = true};
+        message.group[0].verification = VERIFICATION_PENDING;
+        message.group[1].verification = VERIFICATION_FAILED;
+        message.group[0].pinned = true;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back) && back.command.checked && back.group[0].pinned);
+        assert_int_equal(back.group[0].verification, VERIFICATION_PENDING);
+        assert_int_equal(back.group[1].verification, VERIFICATION_FAILED);
+}
+
 static void maintenance_commands_are_sent_as_recorded(void **state)
 {
         static const enum cluster_command_type kinds[] = {
@@ -603,6 +622,7 @@ int main(void)
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
                 cmocka_unit_test(sync_candidates_are_sent_as_recorded),
                 cmocka_unit_test(partial_groups_are_sent_as_recorded),
+                cmocka_unit_test(verifications_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),

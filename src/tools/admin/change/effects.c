@@ -1,6 +1,6 @@
 /* Predicts the effects of `haven apply` on the groups by simulating their placement under the old and the new
  * configuration. */
-#include "tools/admin/effects.h"
+#include "tools/admin/change/effects.h"
 
 #include "base/json.h"
 #include "base/text.h"

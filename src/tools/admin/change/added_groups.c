@@ -1,6 +1,6 @@
 /* Starts the groups that `haven apply` has added, and polls the status of havend until they have started.
  * Runs in haven-admin. */
-#include "tools/admin/added_groups.h"
+#include "tools/admin/change/added_groups.h"
 
 #include "base/json.h"
 

@@ -2,15 +2,23 @@
  *
  * The coordinator locks all online nodes, has each of them check and stage the new version, and then has all
  * of them commit. The change is decided as soon as one node has committed, because that node passes the
- * version on to the others (sync.c). If a node fails to reload, the coordinator reverts the version. */
+ * version on to the others (sync.c). If a node fails to reload, or a group that served before does
+ * not come up again, the coordinator reverts the version. */
+#include "api/view_json.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "tools/admin/added_groups.h"
-#include "tools/admin/effects.h"
+#include "tools/admin/change/added_groups.h"
+#include "tools/admin/change/effects.h"
+#include "tools/admin/change/lost_update.h"
+#include "tools/admin/change/named_files.h"
+#include "tools/admin/change/start_prediction.h"
+#include "tools/admin/change/verification.h"
 #include "tools/admin/snapshot.h"
 #include "tools/admin/version_store.h"
 
+#include <signal.h>
 #include <sodium.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #define EARLIER_CONFIG_DIGESTS_MAX 64
@@ -24,9 +32,13 @@ struct apply_transaction {
         json_t *node_state[NODES_MAX];
         /* the newest configuration version that any node has, or NULL; points into `node_state` */
         json_t *current_version;
-        json_t *version; /* the configuration version that is being applied */
-        json_t *result;  /* the output for --json */
+        json_t *version;            /* the configuration version that is being applied */
+        json_t *result;             /* the output for --json */
+        struct config *fresh;       /* the configuration of `version` */
+        struct service_watch watch; /* the groups that must serve after the change */
+        int64_t committed_us;       /* UTC time at which the commit began */
         size_t notes_shown;
+        bool changes_arbiter;
         bool quiet; /* --json is set, so no text is printed */
 };
 
@@ -63,6 +75,7 @@ static void end_transaction(struct apply_transaction *c)
                 json_decref(c->node_state[i]);
         json_decref(c->version);
         json_decref(c->result);
+        config_free(c->fresh);
         admin_session_free(c->session);
 }
 
@@ -192,20 +205,32 @@ static void print_prefixed_lines(const char *prefix, const char *text)
         }
 }
 
+static void add_node_notes(struct apply_transaction *c, int node, const json_t *response)
+{
+        const json_t *notes = json_object_get(response, "notes");
+
+        for (size_t k = 0; k < json_array_size(notes); k++)
+                json_array_append_new(json_object_get(c->result, "notes"),
+                                      json_sprintf("node %s: %s", c->session->node[node].name,
+                                                   json_string_value(json_array_get(notes, k))));
+}
+
+static void print_new_notes(struct apply_transaction *c)
+{
+        const json_t *all = json_object_get(c->result, "notes");
+
+        for (; c->notes_shown < json_array_size(all); c->notes_shown++)
+                if (!c->quiet)
+                        puts(json_string_value(json_array_get(all, c->notes_shown)));
+}
+
 /* Adds the notes (messages for the operator) from each node's latest response to the JSON result, and prints
  * the notes that have not been printed yet. */
 static void show_node_messages(struct apply_transaction *c)
 {
-        json_t *all = json_object_get(c->result, "notes");
-
-        for (int i = 0; i < c->session->count; i++) {
-                const json_t *notes = json_object_get(c->session->node[i].response, "notes");
-                for (size_t k = 0; k < json_array_size(notes); k++)
-                        json_array_append_new(all, json_sprintf("node %s: %s", c->session->node[i].name,
-                                                                json_string_value(json_array_get(notes, k))));
-        }
-        for (; !c->quiet && c->notes_shown < json_array_size(all); c->notes_shown++)
-                puts(json_string_value(json_array_get(all, c->notes_shown)));
+        for (int i = 0; i < c->session->count; i++)
+                add_node_notes(c, i, c->session->node[i].response);
+        print_new_notes(c);
 }
 
 /* Prints the settings that the new version changes. A node's list is printed separately if it differs from
@@ -237,7 +262,7 @@ static void show_differences(struct apply_transaction *c)
 static void show_group_effects(struct apply_transaction *c)
 {
         const json_t *check = json_object_get(c->session->node[c->session->self].response, "check");
-        struct config *fresh = snapshot_parse_config(version_snapshot_to_install(c->version));
+        const struct config *fresh = c->fresh;
         json_t *effects =
                 fresh ? admin_predict_effects(c->session, fresh, json_object_get(check, "resources"))
                       : json_array();
@@ -253,24 +278,38 @@ static void show_group_effects(struct apply_transaction *c)
                         json_sprintf(
                                 "warning: with %zu nodes, a network partition can run a group on both sides (split brain); to prevent this, add a node, or an arbiter of type witness, disk, etcd or fence",
                                 fresh->node_count));
-        config_free(fresh);
+}
+
+static bool keeps_an_address(const struct config *old, const struct config *fresh, const char *name)
+{
+        const struct config_node *a = &old->node[config_find_node(old, name)],
+                                 *b = &fresh->node[config_find_node(fresh, name)];
+
+        for (size_t i = 0; i < a->address_count && i < b->address_count; i++)
+                if (ip_equal(&a->address[i], &b->address[i]))
+                        return true;
+        return a->address_count == 0;
 }
 
 /* Lists the nodes that will receive the new configuration version later: offline nodes that stay in the
  * cluster, and nodes whose connection broke. */
 static void show_pending_nodes(struct apply_transaction *c)
 {
-        struct config *fresh = snapshot_parse_config(version_snapshot_to_install(c->version));
-
-        for (int i = 0; fresh && i < c->session->count; i++) {
+        for (int i = 0; c->fresh && i < c->session->count; i++) {
                 const struct session_node *n = &c->session->node[i];
-                if (n->connection || config_find_node(fresh, n->name) < 0)
+                if (n->connection || config_find_node(c->fresh, n->name) < 0)
                         continue;
                 json_array_append_new(json_object_get(c->result, "waiting"), json_string(n->name));
                 if (!c->quiet)
-                        printf("node %s: %s; it receives the change when it is back\n", n->name, n->error);
+                        printf("node %s: %s; %s\n", n->name, n->error,
+                               keeps_an_address(c->session->config, c->fresh, n->name)
+                                       ? "it receives the change when it is back"
+                                       : "its address changes, so copy the configuration to it before you start havend there");
         }
-        config_free(fresh);
+        for (size_t i = 0; c->fresh && i < c->fresh->node_count && !c->quiet; i++)
+                if (config_find_node(c->session->config, c->fresh->node[i].name) < 0)
+                        printf("node %s: the node is new; copy the configuration to it before you start havend there, or use 'haven invite'\n",
+                               c->fresh->node[i].name);
 }
 
 /* --- The two phases --- */
@@ -322,13 +361,83 @@ static bool commit_on_all_nodes(struct apply_transaction *c, char why[static ADM
         return admin_fail(why, "%s\nthe change was reverted on all nodes", why);
 }
 
-static void start_added_groups(const struct apply_transaction *c)
-{
-        struct config *fresh = snapshot_parse_config(version_snapshot_to_install(c->version));
+/* --- Preparation --- */
 
-        if (fresh)
-                admin_start_added_groups(c->session, fresh, json_object_get(c->result, "added"));
-        config_free(fresh);
+static bool takes_files(const struct apply_transaction *c, int node)
+{
+        return node != c->session->self && json_get_bool(c->node_state[node], "takes_files");
+}
+
+/* Sends `request` to the other nodes that know it, and collects their notes. Releases `request`. */
+static bool send_files_request(struct apply_transaction *c, json_t *request,
+                               char why[static ADMIN_ERROR_SIZE])
+{
+        bool good = true;
+
+        for (int i = 0; good && i < c->session->count; i++) {
+                const json_t *response =
+                        takes_files(c, i) ? admin_session_request(c->session, i, json_incref(request), why)
+                                          : NULL;
+                good = response || !takes_files(c, i);
+                add_node_notes(c, i, response);
+        }
+        json_decref(request);
+        return good;
+}
+
+static bool stage_named_files(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
+{
+        const struct admin_session *s = c->session;
+        json_t *notes = json_object_get(c->result, "notes");
+        json_t *files = named_files_collect(c->fresh, json_get_string(c->node_state[s->self], "path"), notes);
+
+        for (int i = 0; json_array_size(files) > 0 && i < s->count; i++)
+                if (i != s->self && !takes_files(c, i) && config_find_node(c->fresh, s->node[i].name) >= 0)
+                        json_array_append_new(
+                                notes,
+                                json_sprintf(
+                                        "node %s: files such as %s are not copied now; run 'haven apply' again when the node is online with this release",
+                                        s->node[i].name, json_get_string(json_array_get(files, 0), "path")));
+        return send_files_request(c,
+                                  json_pack("{s:s, s:o, s:s, s:b, s:b}", "op", "files", "files", files,
+                                            "from", s->node[s->self].name, "replace",
+                                            json_get_bool(c->args, "replace_files"), "dry_run",
+                                            json_get_bool(c->args, "dry_run")),
+                                  why);
+}
+
+static bool keep_named_files(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
+{
+        return send_files_request(c, json_pack("{s:s}", "op", "keep-files"), why);
+}
+
+static bool is_based_on_current_version(const struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
+{
+        const json_t *base = json_object_get(c->args, "base"), *own = c->node_state[c->session->self];
+        const char *file = json_get_string(c->args, "file");
+        struct stat st;
+
+        if (base)
+                return json_equal(base, json_object_get(own, "running")) ||
+                       admin_fail(
+                               why,
+                               "the configuration was changed while you were editing it, and your file would undo that; see 'haven apply --list', and run 'haven edit' again");
+        if (json_get_integer(c->args, "restore") || json_get_string(c->args, "remove_node")[0] ||
+            stat(file[0] ? file : json_get_string(own, "path"), &st) == -1)
+                return true;
+        return admin_check_for_lost_update(c->current_version, c->version, st.st_mtime, why);
+}
+
+/* Selects the groups to verify. Fails if the nodes predict that one of them would stop. */
+static bool predict_groups(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
+{
+        struct view *status = admin_fetch_status(c->session->run_dir, why);
+
+        if (status)
+                admin_watch_serving_groups(status, &c->watch);
+        bool good = status && admin_judge_start_obstacles(c->session, c->fresh, status, &c->watch, why);
+        free(status);
+        return good;
 }
 
 static bool prepare_on_all_nodes(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
@@ -351,36 +460,50 @@ static bool prepare_on_all_nodes(struct apply_transaction *c, char why[static AD
         json_t *next = build_new_config_snapshot(c, why);
         if (!next)
                 return false;
-        if (is_snapshot_in_effect(c, next)) {
-                json_decref(next);
-                return true;
-        }
-        c->version = build_new_config_version(c, next);
-        return admin_session_request_all(c->session,
-                                         json_pack("{s:s, s:O, s:b, s:b}", "op", "prepare", "version",
-                                                   c->version, "force", force, "dry_run",
-                                                   json_get_bool(c->args, "dry_run")),
-                                         why);
+        if (!is_snapshot_in_effect(c, next))
+                c->version = build_new_config_version(c, json_incref(next));
+        c->fresh = snapshot_parse_config(next);
+        json_decref(next);
+        if (!c->fresh)
+                return admin_fail(why, "this release cannot read that configuration");
+        c->changes_arbiter = c->fresh->arbiter_digest != c->session->config->arbiter_digest;
+        if ((c->version && !force && !is_based_on_current_version(c, why)) || !stage_named_files(c, why))
+                return false;
+        return !c->version ||
+               (admin_session_request_all(c->session,
+                                          json_pack("{s:s, s:O, s:b, s:b, s:b, s:O*}", "op", "prepare",
+                                                    "version", c->version, "force", force, "predict", !force,
+                                                    "dry_run", json_get_bool(c->args, "dry_run"), "merged",
+                                                    json_object_get(c->args, "merged")),
+                                          why) &&
+                (force || predict_groups(c, why)));
 }
+
+/* --- The change --- */
 
 static bool show_and_commit_change(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
 {
         bool dry_run = json_get_bool(c->args, "dry_run");
         char text[SPAN_TEXT_SIZE];
 
+        c->quiet |= json_get_bool(c->args, "previewed");
         show_differences(c);
         show_group_effects(c);
         show_node_messages(c);
+        c->quiet = json_get_bool(c->args, "json");
         fflush(stdout);
-        if (!dry_run && !commit_on_all_nodes(c, why))
-                return false;
+        c->committed_us = instant_wall_clock_us();
         if (!dry_run) {
-                start_added_groups(c);
+                /* The change may break the administrator's connection, and must then still be verified. */
+                signal(SIGHUP, SIG_IGN);
+                if (!keep_named_files(c, why) || !commit_on_all_nodes(c, why))
+                        return false;
+                admin_start_added_groups(c->session, c->fresh, json_object_get(c->result, "added"));
                 show_node_messages(c);
                 json_object_set(c->result, "version", json_object_get(c->version, "number"));
         }
         show_pending_nodes(c);
-        if (c->quiet)
+        if (c->quiet || json_get_bool(c->args, "preview"))
                 return true;
         if (dry_run)
                 puts("all online nodes would accept the change; nothing was changed (--dry-run)");
@@ -392,18 +515,67 @@ static bool show_and_commit_change(struct apply_transaction *c, char why[static 
         return true;
 }
 
-/* Waits for the added groups to start. The configuration locks on all nodes are released first. With
- * `--confirm`, the wait takes at most a quarter of the time that the administrator has for the
- * confirmation. */
+/* --- Verification --- */
+
+/* Marks the version as reverted on the nodes that can still be reached, which pass that on to the others. */
+static bool revert_version(struct apply_transaction *c, const char *run_dir, const struct config *old,
+                           char why[static ADMIN_ERROR_SIZE])
+{
+        admin_stop_added_groups(run_dir, old, c->fresh);
+        c->session = admin_session_new(run_dir, why);
+        if (!c->session)
+                return false;
+        (void)admin_session_connect(c->session, true, why);
+        bool good = admin_session_lock(c->session, why);
+        const json_t *current = json_object_get(c->session->node[c->session->self].response, "version");
+        if (good && (!json_equal(json_object_get(current, "id"), json_object_get(c->version, "id")) ||
+                     version_get_state(current) == VERSION_CONFIRMED))
+                good = admin_fail(why,
+                                  "another command has changed or confirmed the configuration meanwhile");
+        good = good && broadcast_version_state(c, c->version, VERSION_REVERTED, why) && !why[0];
+        admin_session_free(c->session);
+        c->session = NULL;
+        return good;
+}
+
+/* Waits until the groups that served before the change serve again. If one does not, undoes the change. */
+static bool verify_or_revert(struct apply_transaction *c, const char *run_dir,
+                             char why[static ADMIN_ERROR_SIZE])
+{
+        long long number = json_get_integer(c->version, "number");
+        char undo[ADMIN_ERROR_SIZE];
+
+        if ((!c->changes_arbiter || admin_verify_arbiter(run_dir, c->fresh, why)) &&
+            admin_verify_groups(run_dir, c->fresh, &c->watch, why))
+                return true;
+        struct config *old = snapshot_parse_config(json_object_get(c->version, "previous"));
+        bool reverted = old ? revert_version(c, run_dir, old, undo)
+                            : admin_fail(undo, "the previous version is unreadable");
+        c->watch.is_returning = true;
+        bool is_back = reverted && (!c->changes_arbiter || admin_verify_arbiter(run_dir, old, undo)) &&
+                       admin_verify_groups(run_dir, old, &c->watch, undo);
+        config_free(old);
+        json_object_set_new(c->result, "reverted", json_boolean(reverted));
+        admin_append_failure_cause(run_dir, c->committed_us, &c->watch, why);
+        if (is_back)
+                return admin_fail(
+                        why,
+                        "%s\nversion %lld was reverted, and the groups are running again; 'haven apply --restore %lld' tries it again",
+                        why, number, number);
+        return admin_fail(why, "%s\nversion %lld %s: %s\nsee 'haven status'", why, number,
+                          reverted ? "was reverted, but the service is not back yet"
+                                   : "could not be reverted on all nodes",
+                          undo);
+}
+
+/* Waits for the added groups to start. With `--confirm`, the wait takes at most a quarter of the time that the
+ * administrator has for the confirmation. */
 static bool await_added_groups(struct apply_transaction *c, const char *run_dir,
                                char why[static ADMIN_ERROR_SIZE])
 {
         json_t *added = json_object_get(c->result, "added");
         json_int_t confirm_ms = json_get_integer(c->args, "confirm_ms");
 
-        admin_session_free(c->session);
-        c->session = NULL;
-        fflush(stdout);
         bool good = admin_wait_for_added_groups(
                 run_dir, added,
                 confirm_ms ? span_min(GROUP_START_TIMEOUT, span_ms(confirm_ms / 4)) : GROUP_START_TIMEOUT,
@@ -424,10 +596,19 @@ bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMI
                              "waiting", "added");
         bool good = (begin_transaction(&c, run_dir, why) && prepare_on_all_nodes(&c, why)) ||
                     admin_fail(why, "%s\nnothing was changed", why);
-        json_object_set_new(c.result, "changed", json_boolean(c.version != NULL));
-        good = good && (!c.version || show_and_commit_change(&c, why));
-        bool started = good && await_added_groups(&c, run_dir, why);
-        if (good && c.quiet)
+        json_object_set_new(c.result, "changed", json_boolean(good && c.version));
+        good = good && (c.version ? show_and_commit_change(&c, why) : keep_named_files(&c, why));
+        if (good && !c.version)
+                print_new_notes(&c);
+        admin_session_free(c.session); /* This releases the locks on all nodes. */
+        c.session = NULL;
+        fflush(stdout);
+        bool waits = c.version && !json_get_bool(a, "dry_run") && !json_get_bool(a, "no_wait");
+        bool started = good && (!waits ||
+                                (verify_or_revert(&c, run_dir, why) && await_added_groups(&c, run_dir, why)));
+        if (!started)
+                json_object_set_new(c.result, "error", admin_sanitize_text(why));
+        if (c.quiet)
                 admin_print_json(c.result);
         else if (good && !c.version && json_get_string(a, "remove_node")[0])
                 printf("no change: the cluster has no node %s\n", json_get_string(a, "remove_node"));

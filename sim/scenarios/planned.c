@@ -1,0 +1,168 @@
+/* Scenarios in which a planned operation must not cause an outage. */
+#include "scenarios/scenario.h"
+
+#include "world/arbiter_change.h"
+#include "world/arbiter_model.h"
+
+enum { ALPHA, BETA, GAMMA };
+
+static void issue_checked(struct scenario_context *s, uint8_t by, enum cluster_command_type type,
+                          uint8_t node)
+{
+        world_issue_command(s->w, by,
+                            (struct cluster_command){.type = type,
+                                                     .id = world_random(s->w, 1 << 30) + 1,
+                                                     .group = type == COMMAND_MOVE ? world_group_id(0) : 0,
+                                                     .node = node,
+                                                     .checked = true});
+}
+
+static unsigned standby_count(struct scenario_context *s)
+{
+        const struct document *d = cluster_document(world_node_cluster(s->w, world_leader(s->w)));
+        unsigned count = 0;
+
+        for (uint8_t i = 0; i < d->member_count; i++)
+                count += d->member[i].standby;
+        return count;
+}
+
+static void test_simultaneous_standbys(struct scenario_context *s)
+{
+        scenario_run_for_fraction_of(s, span_ms(100));
+        for (uint8_t node = ALPHA; node <= GAMMA; node++)
+                issue_checked(s, (uint8_t)((node + s->seed) % 3), COMMAND_STANDBY, node);
+        scenario_run_for(s, span_s(10));
+        scenario_expect(s, standby_count(s) == 2, "%u nodes are in standby", standby_count(s));
+        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "group0 has stopped");
+}
+
+static void test_command_needs_verified_target(struct scenario_context *s)
+{
+        enum cluster_command_type type = s->seed % 2 ? COMMAND_STANDBY : COMMAND_MOVE;
+        uint8_t by = (uint8_t)(s->seed % 3), node = type == COMMAND_MOVE ? BETA : ALPHA;
+
+        for (enum verification v = VERIFICATION_FAILED; v != VERIFICATION_PASSED; v--) {
+                world_set_verification(s->w, BETA, v);
+                scenario_run_for(s, span_s(1));
+                issue_checked(s, by, type, node);
+                scenario_run_for(s, span_s(6));
+                scenario_expect_holder(s, 0, ALPHA);
+        }
+        issue_checked(s, by, type, node);
+        scenario_run_for_fraction_of(s, span_s(4));
+        scenario_expect_holder(s, 0, ALPHA);
+        world_set_verification(s->w, BETA, VERIFICATION_PASSED);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, BETA);
+}
+
+static void test_failback_needs_verified_target(struct scenario_context *s)
+{
+        scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(2));
+        world_set_verification(s->w, ALPHA, VERIFICATION_PENDING);
+        scenario_run_for(s, span_s(1));
+        scenario_issue_command(s, COMMAND_ONLINE, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 0, BETA);
+        if (s->seed % 2)
+                world_set_verification(s->w, ALPHA, VERIFICATION_PASSED);
+        else
+                world_power_off(s->w, BETA); /* A failover does not wait. */
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_promotion_is_finished(struct scenario_context *s)
+{
+        uint8_t next = s->seed % 2 ? ALPHA : GAMMA;
+
+        scenario_run_for(s, span_s(2));
+        world_reset_stats(s->w);
+        scenario_move_group(s, 0, BETA);
+        while (world_start_count(s->w, 0) == 0 && world_now(s->w).us < span_s(60).us)
+                scenario_run_for(s, span_ms(1));
+        scenario_issue_command(s, s->seed % 3 ? COMMAND_MOVE : COMMAND_STANDBY, 0, s->seed % 3 ? next : BETA,
+                               SPAN_ZERO);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_logged(s, world_drain_log(s->w), "group0: started on beta");
+        scenario_expect_other_holder(s, 0, BETA);
+}
+
+static void configure_arbiter(struct scenario_context *s, uint8_t node, uint8_t which)
+{
+        for (int i = 0; i < 500 && !world_configure_arbiter(s->w, node, which); i++)
+                scenario_run_for(s, span_ms(10));
+}
+
+static void test_arbiter_change_keeps_service(struct scenario_context *s)
+{
+        world_reset_stats(s->w);
+        configure_arbiter(s, s->seed % 2, 1);
+        scenario_run_for_fraction_of(s, span_s(1));
+        configure_arbiter(s, !(s->seed % 2), 1);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_max_outage(s, 0, SPAN_ZERO);
+        world_isolate_node(s->w, ALPHA, true);
+        scenario_run_for(s, span_s(10));
+        scenario_expect(s, world_tolerated_split_count(s->w) == 0, "the weak arbiter still votes");
+        world_power_off(s->w, ALPHA);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 0, BETA);
+}
+
+/* One node is cut off during the change, and then has the old file. The invariants detect two owners. */
+static void test_partition_during_arbiter_change(struct scenario_context *s)
+{
+        uint8_t leader = world_leader(s->w), other = !leader;
+
+        configure_arbiter(s, leader, 1);
+        scenario_run_for(s, span_s(2));
+        if (s->seed % 3) {
+                world_set_disk_fault(s->w, other, span_ms(s->seed % 2 ? 5000 : 0), false);
+                configure_arbiter(s, other, 1);
+                scenario_run_for_fraction_of(s, span_ms(s->seed % 2 ? 1000 : 60));
+        }
+        scenario_cut_one_way(s, ALPHA, BETA, true);
+        scenario_cut_one_way(s, BETA, ALPHA, true);
+        world_power_off(s->w, other);
+        world_set_disk_fault(s->w, other, SPAN_ZERO, false);
+        configure_arbiter(s, other, 0);
+        world_power_on(s->w, other);
+        scenario_run_for(s, span_s(10));
+        scenario_cut_one_way(s, ALPHA, BETA, false);
+        scenario_cut_one_way(s, BETA, ALPHA, false);
+        configure_arbiter(s, other, 1);
+        scenario_run_for(s, span_s(10));
+        world_power_off(s->w, leader);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 0, other);
+}
+
+const struct scenario scenarios_planned[] = {
+        {"planned-simultaneous-standbys",
+         "one node stays in service if all are put in standby at once",
+         {.nodes = 3},
+         test_simultaneous_standbys},
+        {"planned-command-target",
+         "standby and move wait briefly for the checks of the target, and are then refused",
+         {.nodes = 3},
+         test_command_needs_verified_target},
+        {"planned-failback-target",
+         "a failback waits for the checks of the target",
+         {.nodes = 3},
+         test_failback_needs_verified_target},
+        {"planned-promotion",
+         "a promotion is finished before the group moves again",
+         {.nodes = 3, .replicated = 1, .slow_databases = true},
+         test_promotion_is_finished},
+        {"planned-arbiter-change",
+         "a pair changes from a weak to a strong arbiter without an outage",
+         {.nodes = 2, .arbiter = &arbiter_changing_weak},
+         test_arbiter_change_keeps_service},
+        {"planned-arbiter-partition",
+         "two arbiters never vote at the same time",
+         {.nodes = 2, .arbiter = &arbiter_changing},
+         test_partition_during_arbiter_change},
+        {0}};

@@ -1,0 +1,148 @@
+/* `haven drain` and `haven undrain`. Each command is a record in the replicated alert state, which every node
+ * applies to its directors. A later command for an address overrides the earlier ones that it overlaps. */
+#include "daemon/core/monitoring/watch.h"
+
+#include "base/bytes.h"
+#include "base/text.h"
+#include "resource/director/director.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Record format: version u8, drained u8, "ADDRESS[:PORT]" as text, and the time of the command (u64, UTC in
+ * microseconds), which makes a repeated command a new write. Later releases may append fields. */
+#define RECORD_VERSION 1
+#define ENDPOINT_SIZE  64
+
+struct drain_command {
+        struct ip ip;
+        uint16_t port; /* 0: all ports */
+        bool drained;
+        uint64_t clock; /* this and `author` order the commands alike on all nodes */
+        uint32_t author;
+};
+
+static bool read_record(const struct alert_record *r, struct drain_command *ret)
+{
+        char endpoint[ENDPOINT_SIZE];
+        struct reader in;
+
+        *ret = (struct drain_command){.clock = r->clock, .author = r->author};
+        reader_init(&in, r->bytes, r->size);
+        uint8_t version = reader_get_u8(&in);
+        ret->drained = reader_get_u8(&in) != 0;
+        reader_get_text(&in, endpoint, sizeof(endpoint));
+        return !in.failed && version == RECORD_VERSION &&
+               ip_parse_endpoint(endpoint, &ret->ip, &ret->port) == 0;
+}
+
+static int write_record(struct monitoring *w, const char *endpoint, const struct drain_command *command)
+{
+        uint8_t bytes[2 + 1 + ENDPOINT_SIZE + 8];
+        char address[IP_TEXT_SIZE], name[IP_TEXT_SIZE + 8];
+        int64_t now = monitoring_now().wall_us;
+        struct writer out;
+
+        writer_init(&out, bytes, sizeof(bytes));
+        writer_put_u8(&out, RECORD_VERSION);
+        writer_put_u8(&out, command->drained);
+        writer_put_text(&out, endpoint);
+        writer_put_u64(&out, (uint64_t)now);
+        text_format(name, sizeof(name), "%s %u", ip_format(&command->ip, address), command->port);
+        file_saver_mark_dirty(w->saver);
+        return alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_DRAIN, name), ALERT_RECORD_DRAIN,
+                               bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+}
+
+static size_t count_drained_servers(const struct director *d)
+{
+        const struct director_plan *plan = director_get_plan(d);
+        size_t count = 0;
+
+        for (size_t i = 0; i < plan->service_count; i++)
+                for (size_t k = 0; k < plan->service[i].server_count; k++)
+                        count += farm_server_state(director_get_farm(d), i, k) == SERVER_DRAINED;
+        return count;
+}
+
+/* Returns the number of virtual services that have the server. `ret_changed` may be NULL. */
+static size_t apply_command(struct core *core, const struct drain_command *command, bool *ret_changed)
+{
+        size_t places = 0;
+        struct director *d;
+
+        for (size_t g = 0; g < core->config->group_count; g++)
+                for (size_t i = 0; (d = engine_get_director(core->engine, (int)g, i)); i++) {
+                        size_t before = ret_changed ? count_drained_servers(d) : 0;
+                        places += director_set_drained(d, &command->ip, command->port, command->drained);
+                        if (ret_changed)
+                                *ret_changed |= count_drained_servers(d) != before;
+                }
+        return places;
+}
+
+static int compare_by_age(const void *one, const void *two)
+{
+        const struct drain_command *a = one, *b = two;
+
+        if (a->clock != b->clock)
+                return a->clock < b->clock ? -1 : 1;
+        return a->author < b->author ? -1 : a->author > b->author;
+}
+
+void core_apply_drains(struct core *core, const struct alert_record *changed)
+{
+        const struct alert_state *state = core->monitoring ? core->monitoring->alert_state : NULL;
+        struct drain_command about = {0};
+        size_t count = 0;
+
+        if (!state || !core->engine || (changed && !read_record(changed, &about)))
+                return;
+        struct drain_command *list = calloc(alert_state_count(state, ALERT_RECORD_DRAIN) + 1, sizeof(*list));
+        if (!list)
+                abort();
+        for (const struct alert_record *r = alert_state_next_record(state, ALERT_RECORD_DRAIN, 0); r;
+             r = r->key == UINT64_MAX ? NULL : alert_state_next_record(state, ALERT_RECORD_DRAIN, r->key + 1))
+                count += read_record(r, &list[count]) && (!changed || ip_equal(&list[count].ip, &about.ip));
+        qsort(list, count, sizeof(*list), compare_by_age);
+        for (size_t i = 0; i < count; i++)
+                (void)apply_command(core, &list[i], NULL);
+        free(list);
+}
+
+void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply)
+{
+        struct drain_command command = {.drained = c->type == REQUEST_DRAIN};
+        bool changed = false;
+        char text[256];
+
+        if (ip_parse_endpoint(c->server, &command.ip, &command.port) < 0) {
+                text_format(text, sizeof(text),
+                            "'%s' is not a valid server address; examples: 10.0.0.11 or 10.0.0.11:80",
+                            c->server);
+                api_reply_send(reply, -EINVAL, text);
+                return;
+        }
+        size_t places = apply_command(core, &command, &changed);
+        if (!changed)
+                api_reply_mark_unchanged(reply);
+        if (places == 0) {
+                text_format(text, sizeof(text),
+                            "no director on this node has the server %s; 'haven lvs' lists the servers",
+                            c->server);
+                api_reply_send(reply, -ENOENT, text);
+                return;
+        }
+        size_t n = text_format(text, sizeof(text), "server %s %s in %zu virtual service%s", c->server,
+                               command.drained ? "drained" : "accepts connections again", places,
+                               places == 1 ? "" : "s");
+        core_log_event(core, "director", command.drained ? CODE_SERVER_DRAINED : CODE_SERVER_UNDRAINED, "", 0,
+                       text);
+        if (!core->monitoring || write_record(core->monitoring, c->server, &command) != 0)
+                text_format(text + n, sizeof(text) - n,
+                            " of this node only; repeat the command on the other nodes");
+        else if (command.drained)
+                text_format(text + n, sizeof(text) - n,
+                            "; 'haven lvs' on the active node shows the remaining connections");
+        api_reply_send(reply, 0, text);
+}

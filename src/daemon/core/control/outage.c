@@ -1,0 +1,80 @@
+/* The message for a planned operation that would cause an outage (outage.h). */
+#include "daemon/core/control/outage.h"
+
+#include "base/text.h"
+#include "cluster/append.h"
+#include "daemon/core/problems/problems.h"
+
+#include <string.h>
+
+/* Returns the cause of a problem that keeps one of the groups in the mask from starting on the node, or NULL. */
+static const char *find_start_problem(const struct core *core, uint64_t groups, uint8_t node)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++) {
+                int group = config_find_group(core->config, p->group);
+                if (p->disqualifies && strcmp(p->node, core->config->node[node].name) == 0 &&
+                    (!p->group[0] || (group >= 0 && groups & 1ULL << group)))
+                        return p->cause;
+        }
+        return NULL;
+}
+
+static void append_node_obstacle(const struct core *core, uint8_t group, uint8_t node, char *text,
+                                 size_t size)
+{
+        const char *cause = find_start_problem(core, core->settings->group[group].with | 1ULL << group, node);
+        char why[CLUSTER_TEXT_SIZE];
+        enum reason_code code = cluster_eligibility(core->cluster, group, node, why, sizeof(why));
+
+        if (code != CODE_ELIGIBLE && (code != CODE_NODE_DEGRADED || !cause))
+                cause = why;
+        else if (!cause && planned_verification_on_node(core->cluster, group, node) != VERIFICATION_PASSED)
+                cause = "its checks have not passed yet";
+        else if (!cause)
+                cause = "its capacity or a constraint leaves no room for the group";
+        append_formatted(text, size, "%s: %s", core->config->node[node].name, cause);
+}
+
+static const char *describe_pin(const struct core *core, uint8_t owner)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                if (strcmp(p->code, "data-outside-source") == 0 &&
+                    strcmp(p->node, core->config->node[owner].name) == 0)
+                        return p->cause;
+        return "a long write is in progress on the primary, and a switchover would have to wait for its rollback";
+}
+
+bool core_describe_outage(const struct core *core, struct planned_obstacle obstacle, uint8_t node, char *text,
+                          size_t size)
+{
+        char reasons[OUTAGE_TEXT_SIZE - 200] = "", more[32] = "";
+
+        if (!obstacle.groups)
+                return false;
+        uint8_t group = (uint8_t)__builtin_ctzll(obstacle.groups);
+        const struct cluster_group *g = &core->settings->group[group];
+        if (obstacle.target == document_find_group_const(cluster_document(core->cluster), g->id)->owner &&
+            obstacle.target != NODE_NONE) {
+                text_format(
+                        text, size,
+                        "group %s cannot move now: %s; nothing was changed; to move it anyway, add --force",
+                        g->name, describe_pin(core, obstacle.target));
+                return true;
+        }
+        for (uint8_t i = 0; i < g->node_count; i++) {
+                if (obstacle.target == NODE_NONE ? g->node[i] == node : g->node[i] != obstacle.target)
+                        continue;
+                append_formatted(reasons, sizeof(reasons), "%s", reasons[0] ? "; " : "");
+                append_node_obstacle(core, group, g->node[i], reasons, sizeof(reasons));
+        }
+        if (obstacle.groups & (obstacle.groups - 1))
+                text_format(more, sizeof(more), " and %d more", __builtin_popcountll(obstacle.groups) - 1);
+        text_format(text, size,
+                    "group %s%s would stop (%s); nothing was changed; to accept the outage, add --force",
+                    g->name, more, reasons[0] ? reasons : "it has no other node");
+        return true;
+}

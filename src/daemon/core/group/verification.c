@@ -1,0 +1,135 @@
+/* The verification of the groups on this node (verification.h). */
+#include "daemon/core/group/verification.h"
+
+#include "cluster/placement/planned.h"
+#include "config/resource_type.h"
+#include "resource/types/database/database.h"
+
+#include <string.h>
+
+/* A program counts as started before it has read its configuration, so it must also survive for this long. */
+#define PROGRAM_SURVIVAL_TIME span_s(1)
+/* Ends a trial in which a check never gets a result, so that the setting `restart` applies again. */
+#define TRIAL_DURATION_MAX span_s(120)
+
+/* A trap check waits for a message from outside, which may be due only hours later. */
+static bool gives_prompt_result(const struct config_check *check)
+{
+        return check->type != CHECK_TRAP;
+}
+
+/* --- On a node that does not run the group --- */
+
+static bool node_checks_lack_result(const struct core *core)
+{
+        const struct config_node *n = &core->config->node[core->self];
+        char unused[REASON_TEXT_SIZE];
+        struct check_result result;
+
+        for (size_t i = 0; core->checker && i < n->check_count; i++)
+                if (gives_prompt_result(&n->check[i]) &&
+                    checker_get_result(core->checker, n->check[i].id, &result, unused) &&
+                    result.state == CHECK_STATE_UNKNOWN)
+                        return true;
+        return false;
+}
+
+void core_verification_on_problems(struct core *core, const struct problem_list *own)
+{
+        struct verification_masks masks = {.pending = node_checks_lack_result(core) ? UINT64_MAX : 0};
+
+        for (const struct problem *p = own->item; p < own->item + own->count; p++) {
+                int group = p->group[0] ? config_find_group(core->config, p->group) : -1;
+                uint64_t groups = group >= 0 ? 1ULL << group : p->group[0] ? 0 : UINT64_MAX;
+                if (strcmp(p->node, core->config->node[core->self].name) != 0)
+                        continue;
+                if (p->disqualifies && p->confirmed)
+                        masks.failed |= groups;
+                else if (p->disqualifies || (group >= 0 && strcmp(p->code, "readiness-unknown") == 0))
+                        masks.pending |= groups;
+        }
+        for (size_t g = 0; g < core->config->group_count; g++)
+                core->started[g].verification.as_standby = (uint8_t)verification_from_masks(&masks, g);
+}
+
+/* --- On the node that runs the group --- */
+
+void core_verification_on_start(struct core *core, int group, bool trial)
+{
+        struct group_verification *v = &core->started[group].verification;
+
+        *v = (struct group_verification){.is_trial = trial, .as_standby = v->as_standby};
+        engine_forbid_restarts(core->engine, group, trial);
+}
+
+void core_verification_on_failure(struct core *core, int group)
+{
+        core->started[group].verification.has_failed = true;
+        core->started[group].verification.up_since = (instant){0};
+}
+
+static bool has_survived(const struct config_group *g, instant up_since, instant now)
+{
+        if (instant_reached(now, instant_add(up_since, PROGRAM_SURVIVAL_TIME)))
+                return true;
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (resource_type_of(&g->resource[i])->runs_user_program)
+                        return false;
+        return true;
+}
+
+static bool have_checks_passed(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct group_runtime *r = &core->started[group];
+
+        for (size_t i = 0; core->checker && i < g->check_count; i++)
+                if (gives_prompt_result(&g->check[i]) && !(r->passed_checks & 1U << i))
+                        return false;
+        return !r->verification.has_failed ||
+               core_get_group_check_result(core, g->name) != ENGINE_CHECKS_FAIL;
+}
+
+static enum verification verify_running_group(struct core *core, int group, instant now)
+{
+        struct group_verification *v = &core->started[group].verification;
+        enum engine_progress progress = engine_get_progress(core->engine, group);
+
+        if (progress == ENGINE_PROGRESS_NOT_UP)
+                v->up_since = (instant){0};
+        else if (v->up_since.us == 0)
+                v->up_since = now;
+        bool passed = v->up_since.us && has_survived(&core->config->group[group], v->up_since, now) &&
+                      (progress == ENGINE_PROGRESS_UP_IN_PART || have_checks_passed(core, group));
+        if (v->is_trial && (passed || (v->up_since.us &&
+                                       instant_reached(now, instant_add(v->up_since, TRIAL_DURATION_MAX))))) {
+                v->is_trial = false;
+                engine_forbid_restarts(core->engine, group, false);
+        }
+        v->has_failed &= !passed;
+        return passed ? VERIFICATION_PASSED : v->has_failed ? VERIFICATION_FAILED : VERIFICATION_PENDING;
+}
+
+static bool is_pinned(const struct core *core, int group)
+{
+        const struct replica_view *view =
+                core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
+
+        return view && (view->status.long_write || view->status.warning[DATA_WARN_OUTSIDE_SOURCE][0]);
+}
+
+void core_verification_update(struct core *core)
+{
+        struct cluster_event event = {.type = CLUSTER_EV_VERIFICATION};
+        instant now = instant_now();
+
+        for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++) {
+                bool runs = cluster_holds_group(core->cluster, core->config->group[g].id) &&
+                            !cluster_is_group_parked(core->cluster, g);
+                enum verification v =
+                        runs ? verify_running_group(core, g, now) : core->started[g].verification.as_standby;
+                verification_add_to_masks(&event.verification, g, v, runs && is_pinned(core, g));
+        }
+        if (!core->exiting && !planned_has_verification(core->cluster, &event.verification))
+                core_dispatch_event(core, &event);
+}

@@ -1,0 +1,431 @@
+/* Predicts whether a configuration change would stop a group (start_prediction.h). A prediction must be certain,
+ * because it refuses the change. What it cannot know is left to the verification afterwards. */
+#include "tools/admin/change/start_prediction.h"
+
+#include "base/child/environment.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "config/node_overrides.h"
+#include "config/output/diff.h"
+#include "config/output/secret.h"
+#include "config/parser/syntax_tree.h"
+#include "config/resource_type.h"
+#include "resource/director/plan.h"
+#include "resource/engine/prerequisites_probe.h"
+#include "tools/admin/snapshot.h"
+#include "tools/cli/check/obstacles.h"
+#include "tools/cli/probe_once.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Checks that are still untried after this time are left to the verification. */
+#define PROBE_TIME_MAX     span_s(60)
+#define PROBE_ATTEMPTS_MAX 3
+#define PROBE_PAUSE_US     100000
+
+struct prediction {
+        const struct config *old, *fresh;
+        int self; /* in `fresh` */
+        const json_t *status;
+        instant probe_deadline;
+        json_t *obstacles;
+};
+
+static void add_obstacle(const struct prediction *p, const char *group, bool is_check, const char *kind,
+                         const char *name, const char *cause)
+{
+        char text[OBSTACLE_TEXT_SIZE + 160];
+
+        text_format(text, sizeof(text), "%s %s: %s", kind, name, cause);
+        json_array_append_new(p->obstacles, json_pack("{s:s, s:o, s:b}", "group", group, "text",
+                                                      admin_sanitize_text(text), "is_check", is_check));
+}
+
+static bool runs_here(const struct prediction *p, const char *group)
+{
+        const json_t *groups = json_object_get(p->status, "groups");
+
+        for (size_t i = 0; i < json_array_size(groups); i++)
+                if (strcmp(json_get_string(json_array_get(groups, i), "name"), group) == 0)
+                        return text_has_word(json_get_string(json_array_get(groups, i), "running_on"),
+                                             p->fresh->node[p->self].name);
+        return false;
+}
+
+/* --- What has changed --- */
+
+static const struct config_group *find_old_group(const struct prediction *p, const char *name)
+{
+        int g = config_find_group(p->old, name);
+
+        return g < 0 ? NULL : &p->old->group[g];
+}
+
+static bool is_unchanged(const struct config_group *old, const struct config_resource *r)
+{
+        for (size_t i = 0; old && i < old->resource_count; i++)
+                if (config_resource_equal(&old->resource[i], r))
+                        return true;
+        return false;
+}
+
+/* Directors are left out, because nothing that a check tests depends on their settings. */
+static bool has_changed_resource(const struct prediction *p, const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind != RESOURCE_DIRECTOR &&
+                    !is_unchanged(find_old_group(p, g->name), &g->resource[i]))
+                        return true;
+        return false;
+}
+
+static bool has_any_changed_resource(const struct prediction *p, const struct config_group *except)
+{
+        for (const struct config_group *g = p->fresh->group; g < p->fresh->group + p->fresh->group_count; g++)
+                if (g != except && has_changed_resource(p, g))
+                        return true;
+        return false;
+}
+
+/* Returns whether a change to another group might provide what this group needs. */
+static bool may_depend_on_change(const struct prediction *p, const struct config_group *g)
+{
+        return ((g->after && g->after[0]) || (g->with && g->with[0])) && has_any_changed_resource(p, g);
+}
+
+/* --- Resources --- */
+
+/* `follows_others`: resources that do not run here now might mount or create the paths. */
+static bool find_missing_program(const struct config_resource *r, bool follows_others,
+                                 char text[static OBSTACLE_TEXT_SIZE])
+{
+        bool is_process = r->kind == RESOURCE_PROCESS;
+
+        if (!is_process && r->kind != RESOURCE_SCRIPT)
+                return false;
+        struct prerequisite list[3];
+        struct prerequisites_probe probe = {
+                .list = list,
+                .mount_points = (char *[]){NULL},
+                /* The resource may have a PATH of its own, so any interpreter passes. */
+                .environment = (char *[]){"PATH=.", NULL},
+                .may_have_unknown_mounts = follows_others};
+        if (is_process && r->process.user[0])
+                list[probe.count++] = (struct prerequisite){PREREQUISITE_RUN_AS, r->process.user};
+        list[probe.count++] = (struct prerequisite){PREREQUISITE_PROGRAM,
+                                                    is_process ? r->process.argv[0] : r->script.argv[0]};
+        if (is_process && r->process.directory[0])
+                list[probe.count++] = (struct prerequisite){PREREQUISITE_DIRECTORY, r->process.directory};
+        prerequisites_probe_run(&probe);
+        text_copy(text, OBSTACLE_TEXT_SIZE, probe.cause);
+        return probe.unmet != NULL;
+}
+
+static bool is_new_missing_path(const char *path, const char *before, char text[static OBSTACLE_TEXT_SIZE])
+{
+        if (!path[0] || strcmp(path, before) == 0 || access(path, F_OK) == 0 || errno != ENOENT)
+                return false;
+        text_format(text, OBSTACLE_TEXT_SIZE, "%s does not exist", path);
+        return true;
+}
+
+/* A running server is not restarted for most of these settings, so the verification would not find the mistake. */
+static bool find_wrong_database_setting(const struct config_resource *r, const struct config_group *old,
+                                        char text[static OBSTACLE_TEXT_SIZE])
+{
+        const struct config_resource *was = config_replicated_resource(old);
+
+        if ((r->kind != RESOURCE_POSTGRESQL && r->kind != RESOURCE_MARIADB) || !was || was->kind != r->kind)
+                return false;
+        const struct config_database_resource *now = config_as_database(r), *before = config_as_database(was);
+        if (is_new_missing_path(now->data, before->data, text) ||
+            is_new_missing_path(now->config_file, before->config_file, text) ||
+            is_new_missing_path(now->programs, before->programs, text))
+                return true;
+        if (!now->user[0] || strcmp(now->user, before->user) == 0)
+                return false;
+        const struct passwd *user = getpwnam(now->user);
+        struct stat st;
+        text_format(text, OBSTACLE_TEXT_SIZE, "user %s does not own %s", now->user, now->data);
+        return !user || (stat(now->data, &st) == 0 && st.st_uid != user->pw_uid);
+}
+
+static void examine_resources(const struct prediction *p, const struct config_group *g,
+                              const struct config_group *old)
+{
+        char text[OBSTACLE_TEXT_SIZE], properties[UNIT_PROPERTIES_SIZE];
+        bool is_active = runs_here(p, g->name), follows_others = g->after && g->after[0];
+
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
+                bool changed = !is_unchanged(old, r), is_address = r->kind == RESOURCE_ADDRESS;
+                if (changed && !config_resource_is_independent(r) &&
+                    (cli_find_missing_device(&p->fresh->node[p->self], g, r, true, text) ||
+                     (r->kind == RESOURCE_SERVICE && cli_find_missing_unit(r, properties, text)) ||
+                     find_wrong_database_setting(r, old, text) ||
+                     find_missing_program(r, follows_others && !is_active, text))) {
+                        add_obstacle(p, g->name, false, config_resource_type_name(r->kind), r->name, text);
+                        return;
+                }
+                if (changed && !is_address)
+                        return; /* This resource might provide what the later ones need. */
+                follows_others |= !is_address;
+        }
+}
+
+/* --- Checks --- */
+
+static bool is_same_check(const struct config_check *a, const struct config_check *b)
+{
+        uint8_t x[CHECK_ENCODED_MAX], y[CHECK_ENCODED_MAX];
+        size_t unused;
+        int size = config_check_encode(a, x, &unused);
+
+        return size > 0 && size == config_check_encode(b, y, &unused) && memcmp(x, y, (size_t)size) == 0;
+}
+
+static bool fails_now(const struct prediction *p, const struct config_check *check,
+                      char text[static REASON_TEXT_SIZE])
+{
+        struct checker_packet report = {0};
+
+        for (int i = 0; i == 0 || (i < check->fall && i < PROBE_ATTEMPTS_MAX); i++) {
+                if (i > 0)
+                        usleep(PROBE_PAUSE_US);
+                if (check->type == CHECK_TRAP || instant_reached(instant_now(), p->probe_deadline) ||
+                    cli_probe_once(check, &report) != 0 ||
+                    reason_to_probe_status(report.outcome.reason) != PROBE_FAILED)
+                        return false;
+        }
+        cli_format_probe_report(check, &report, text);
+        return true;
+}
+
+/* Returns a check of `list` that is new or changed and that fails, unless it has failed before the change too. */
+static const struct config_check *find_broken_check(const struct prediction *p,
+                                                    const struct config_check *list, size_t count,
+                                                    const struct config_check *old, size_t old_count,
+                                                    char text[static REASON_TEXT_SIZE])
+{
+        char unused[REASON_TEXT_SIZE];
+
+        for (const struct config_check *check = list; check < list + count; check++) {
+                const struct config_check *before = NULL;
+                for (size_t i = 0; i < old_count; i++)
+                        before = strcmp(old[i].name, check->name) == 0 ? &old[i] : before;
+                if (check->penalty == 0 && !(before && is_same_check(before, check)) &&
+                    fails_now(p, check, text) && !(before && fails_now(p, before, unused)))
+                        return check;
+        }
+        return NULL;
+}
+
+static const struct config_check *find_broken_node_check(const struct prediction *p,
+                                                         char text[static REASON_TEXT_SIZE])
+{
+        const struct config_node *n = &p->fresh->node[p->self],
+                                 *old = &p->old->node[config_find_node(p->old, n->name)];
+
+        return has_any_changed_resource(p, NULL)
+                       ? NULL
+                       : find_broken_check(p, n->check, n->check_count, old->check, old->check_count, text);
+}
+
+/* --- The checks of real servers --- */
+
+enum server_check_result { SERVER_CHECK_UNTRIED, SERVER_CHECK_NOT_FAILING, SERVER_CHECK_FAILS };
+
+struct director_trial {
+        struct director_plan old, fresh;
+        uint8_t *result; /* for each check of `fresh` */
+        size_t failed;   /* the index of the last check that has failed */
+        char text[REASON_TEXT_SIZE];
+};
+
+static bool is_new_server_check(const struct director_trial *t, const struct plan_check *check)
+{
+        for (size_t i = 0; i < t->old.check_count; i++)
+                if (strcmp(t->old.check[i].name, check->name) == 0)
+                        return !is_same_check(&t->old.check[i].check, &check->check);
+        return true;
+}
+
+static bool server_would_fail(const struct prediction *p, struct director_trial *t,
+                              const struct plan_server *s)
+{
+        for (size_t k = 0; s->use != USE_ALWAYS && k < s->check_count; k++) {
+                size_t i = s->check[k];
+                if (t->result[i] == SERVER_CHECK_UNTRIED)
+                        t->result[i] = is_new_server_check(t, &t->fresh.check[i]) &&
+                                                       fails_now(p, &t->fresh.check[i].check, t->text)
+                                               ? SERVER_CHECK_FAILS
+                                               : SERVER_CHECK_NOT_FAILING;
+                if (t->result[i] == SERVER_CHECK_FAILS) {
+                        t->failed = i;
+                        return true;
+                }
+        }
+        return false;
+}
+
+static bool service_would_lose_all_servers(const struct prediction *p, struct director_trial *t,
+                                           const struct plan_service *s)
+{
+        for (size_t i = 0; i < s->server_count; i++)
+                if (!server_would_fail(p, t, &s->server[i]))
+                        return false;
+        return s->server_count > 0 && plan_find_service(&t->old, &s->service.key);
+}
+
+static void examine_director(const struct prediction *p, const struct config_group *g,
+                             const struct config_resource *r, const struct config_resource *old)
+{
+        struct director_trial t = {0};
+        char why[PLAN_ERROR_SIZE];
+
+        if (plan_from_config(old->director, &t.old, why) == 0 &&
+            plan_from_config(r->director, &t.fresh, why) == 0)
+                t.result = config_xcalloc(t.fresh.check_count + 1, 1);
+        for (size_t i = 0; t.result && i < t.fresh.service_count; i++)
+                if (service_would_lose_all_servers(p, &t, &t.fresh.service[i])) {
+                        text_format(why, sizeof(why), "no real server would pass its checks; %s: %s",
+                                    t.fresh.check[t.failed].name, t.text);
+                        add_obstacle(p, g->name, true, "director", r->name, why);
+                        break;
+                }
+        free(t.result);
+        plan_free(&t.old);
+        plan_free(&t.fresh);
+}
+
+static void examine_checks(const struct prediction *p, const struct config_group *g,
+                           const struct config_group *old)
+{
+        char text[REASON_TEXT_SIZE];
+        bool directors_change = false;
+
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
+                if (r->kind != RESOURCE_DIRECTOR || is_unchanged(old, r))
+                        continue;
+                directors_change = true;
+                for (const struct config_resource *was = old->resource;
+                     was < old->resource + old->resource_count; was++)
+                        if (was->kind == r->kind && strcmp(was->name, r->name) == 0 &&
+                            !has_any_changed_resource(p, NULL))
+                                examine_director(p, g, r, was);
+        }
+        const struct config_check *check =
+                directors_change
+                        ? NULL
+                        : find_broken_check(p, g->check, g->check_count, old->check, old->check_count, text);
+        if (check)
+                add_obstacle(p, g->name, true, "check", check->name, text);
+}
+
+/* --- All groups --- */
+
+static void examine_groups(const struct prediction *p)
+{
+        char text[REASON_TEXT_SIZE];
+        const struct config_check *node_check = find_broken_node_check(p, text);
+
+        for (const struct config_group *g = p->fresh->group; g < p->fresh->group + p->fresh->group_count;
+             g++) {
+                const struct config_group *old = find_old_group(p, g->name);
+                if (!old || !memchr(g->node, p->self, g->node_count))
+                        continue;
+                if (node_check)
+                        add_obstacle(p, g->name, runs_here(p, g->name), "node check", node_check->name, text);
+                else if (may_depend_on_change(p, g))
+                        continue;
+                else if (has_changed_resource(p, g))
+                        examine_resources(p, g, old);
+                else if (runs_here(p, g->name))
+                        examine_checks(p, g, old);
+        }
+}
+
+json_t *admin_find_start_obstacles(const struct daemon_options *o, const json_t *fresh_snapshot)
+{
+        char why[ADMIN_ERROR_SIZE];
+        json_t *response = admin_daemon_request(o->run_dir, json_pack("{s:s}", "command", "status"), why);
+        struct config *old = admin_load_running_config(o->run_dir, why),
+                      *fresh = snapshot_parse_config(fresh_snapshot);
+        struct prediction p = {.old = old,
+                               .fresh = fresh,
+                               .self = fresh ? config_find_node(fresh, o->node) : -1,
+                               .status = json_object_get(response, "view"),
+                               .probe_deadline = instant_add(instant_now(), PROBE_TIME_MAX),
+                               .obstacles = json_array()};
+
+        if (old && p.self >= 0 && config_find_node(old, o->node) >= 0) {
+                config_apply_interface_names(old, o->node);
+                config_apply_interface_names(fresh, o->node);
+                secret_register_for_redaction(fresh);
+                examine_groups(&p);
+        }
+        json_decref(response);
+        config_free(old);
+        config_free(fresh);
+        return p.obstacles;
+}
+
+/* --- The coordinator's judgment --- */
+
+/* Returns the obstacle that the node has reported for the group, or NULL. An earlier release reports none. */
+static const json_t *find_reported_obstacle(const struct admin_session *s, const char *node,
+                                            const char *group)
+{
+        int i = config_find_node(s->config, node);
+        const json_t *list = i < 0 ? NULL : json_object_get(s->node[i].response, "obstacles");
+
+        for (size_t k = 0; k < json_array_size(list); k++)
+                if (strcmp(json_get_string(json_array_get(list, k), "group"), group) == 0)
+                        return json_array_get(list, k);
+        return NULL;
+}
+
+static bool judge_group(const struct admin_session *s, const struct config *fresh, const struct view *status,
+                        struct watched_group *watched, char why[static ADMIN_ERROR_SIZE])
+{
+        const struct view_group *now = view_find_group(status, watched->name);
+        const struct config_group *g = &fresh->group[config_find_group(fresh, watched->name)];
+        char reasons[ADMIN_ERROR_SIZE] = "";
+        bool has_node = false, check_fails = false;
+
+        for (size_t i = 0; i < g->node_count; i++) {
+                const char *name = fresh->node[g->node[i]].name;
+                const struct view_node *node = view_find_node(status, name);
+                const json_t *obstacle = find_reported_obstacle(s, name, g->name);
+                bool runs = text_has_word(now->running_on, name);
+                bool is_usable = node && (runs || strcmp(node->state, "online") == 0);
+                has_node |= is_usable && !obstacle;
+                check_fails |= json_get_bool(obstacle, "is_check");
+                watched->may_fail_over |= runs && obstacle;
+                if (obstacle || !is_usable)
+                        admin_fail(reasons, "%s\n  on %s: %s%s", reasons, name,
+                                   obstacle ? "" : "the node is ",
+                                   obstacle                              ? json_get_string(obstacle, "text")
+                                   : !node                               ? "new"
+                                   : strcmp(node->state, "standby") == 0 ? "in standby"
+                                                                         : node->state);
+        }
+        return (has_node && !check_fails) ||
+               admin_fail(why, "%sgroup %s would %s:%s\n", why, g->name,
+                          check_fails ? "fail a check" : "stop, and could start on no node", reasons);
+}
+
+bool admin_judge_start_obstacles(const struct admin_session *s, const struct config *fresh,
+                                 const struct view *status, struct service_watch *watch,
+                                 char why[static ADMIN_ERROR_SIZE])
+{
+        why[0] = '\0';
+        for (size_t i = 0; i < watch->count; i++)
+                if (config_find_group(fresh, watch->group[i].name) >= 0)
+                        (void)judge_group(s, fresh, status, &watch->group[i], why);
+        return !why[0] || admin_fail(why, "%sto apply the change anyway, add --force", why);
+}

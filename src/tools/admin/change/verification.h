@@ -1,0 +1,22 @@
+/* The last step of `haven apply`: waits until the groups that served before the change serve again. */
+#pragma once
+
+#include "tools/admin/admin.h"
+#include "tools/cli/service_watch.h"
+
+/* Returns the cluster status, which the caller frees, or NULL. */
+struct view *admin_fetch_status(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);
+/* Selects the groups that serve now, and that are not in maintenance. */
+void admin_watch_serving_groups(const struct view *status, struct service_watch *ret_watch);
+/* Waits until the groups have come up under the configuration `c`. Fails at the first sign that one will not.
+ * With watch->is_returning, keeps waiting instead, and clears the failures of groups that are not retried. */
+bool admin_verify_groups(const char *run_dir, const struct config *c, const struct service_watch *watch,
+                         char why[static ADMIN_ERROR_SIZE]);
+/* Appends to `why` the first failure of a watched group that any node has recorded since the UTC time `since_us`. */
+void admin_append_failure_cause(const char *run_dir, int64_t since_us, const struct service_watch *watch,
+                                char why[static ADMIN_ERROR_SIZE]);
+/* Stops the groups that `fresh` has and `old` lacks, because a reload cannot remove a running group. */
+void admin_stop_added_groups(const char *run_dir, const struct config *old, const struct config *fresh);
+/* Waits until the arbiter of `c` has replaced the former one and can vote. Does not wait for a node that has been
+ * added and is still offline, which delays the change. */
+bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[static ADMIN_ERROR_SIZE]);

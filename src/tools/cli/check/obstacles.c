@@ -1,0 +1,112 @@
+/* Obstacles to the start of a resource on this machine (obstacles.h). */
+#include "tools/cli/check/obstacles.h"
+
+#include "base/child/environment.h"
+#include "base/child/run.h"
+#include "base/text.h"
+#include "config/node_overrides.h"
+#include "config/resource_type.h"
+
+#include <errno.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SYSTEMCTL_TIMEOUT span_s(5)
+
+const char *cli_get_unit_property(const char *properties, const char *name)
+{
+        static char value[2048];
+        size_t n = strlen(name);
+
+        value[0] = '\0';
+        for (const char *line = properties; line[0]; line += strcspn(line, "\n"), line += line[0] == '\n')
+                if (strncmp(line, name, n) == 0 && line[n] == '=')
+                        text_format(value, sizeof(value), "%.*s", (int)strcspn(line + n + 1, "\n"),
+                                    line + n + 1);
+        return value;
+}
+
+bool cli_find_missing_unit(const struct config_resource *r, char properties[static UNIT_PROPERTIES_SIZE],
+                           char text[static OBSTACLE_TEXT_SIZE])
+{
+        const char *own_path = getenv("PATH"), *unit = r->service.unit;
+        char path[512];
+        char *argv[] = {"/usr/bin/env", "systemctl",  "show", "--property=LoadState,Type,Wants",
+                        "--",           (char *)unit, NULL};
+        struct child_run run = {.argv = argv,
+                                .env = (char *[]){path, "LC_ALL=C", NULL},
+                                .limit = SYSTEMCTL_TIMEOUT,
+                                .output = properties,
+                                .size = UNIT_PROPERTIES_SIZE};
+
+        text_format(path, sizeof(path), "PATH=%s", own_path ? own_path : CHILD_SEARCH_PATH);
+        if (child_run(&run) != 0 || run.status != 0)
+                properties[0] = '\0';
+        const char *state = cli_get_unit_property(properties, "LoadState");
+        if (strcmp(state, "not-found") == 0)
+                text_format(text, OBSTACLE_TEXT_SIZE, "systemd unit %s does not exist; install its package",
+                            unit);
+        else if (strcmp(state, "masked") == 0)
+                text_format(text, OBSTACLE_TEXT_SIZE, "%s is masked; run: systemctl unmask %s", unit, unit);
+        else
+                return false;
+        return true;
+}
+
+/* Returns false if no interface of this machine is in a subnet that contains `ip`. */
+static bool is_in_local_subnet(const struct ip *ip)
+{
+        struct ifaddrs *all;
+        bool found = false;
+
+        if (getifaddrs(&all) == -1)
+                return true;
+        for (const struct ifaddrs *a = all; a && !found; a = a->ifa_next) {
+                struct ip here, mask;
+                if (!a->ifa_addr || !a->ifa_netmask || a->ifa_addr->sa_family != ip->family)
+                        continue;
+                ip_from_sockaddr(a->ifa_addr, &here);
+                ip_from_sockaddr(a->ifa_netmask, &mask);
+                found = ip_same_network(&here, ip, ip_mask_bits(&mask));
+        }
+        freeifaddrs(all);
+        return found;
+}
+
+/* Logical volumes and replicated disks have no device file while they are inactive. */
+static bool is_disk_missing(const struct config_group *g, const struct config_resource *r)
+{
+        return r->kind == RESOURCE_FILESYSTEM && config_lvm_prefix_length(r->filesystem.device) == 0 &&
+               !config_replicated_resource(g) && access(r->filesystem.device, F_OK) == -1 &&
+               (errno == ENOENT || errno == ENOTDIR);
+}
+
+bool cli_find_missing_device(const struct config_node *n, const struct config_group *g,
+                             const struct config_resource *r, bool is_node,
+                             char text[static OBSTACLE_TEXT_SIZE])
+{
+        const char *device = config_local_interface(n, config_resource_interface(r));
+
+        if (device[0] && if_nametoindex(device) == 0)
+                text_format(
+                        text, OBSTACLE_TEXT_SIZE,
+                        "interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting",
+                        device);
+        else if (r->kind == RESOURCE_ADDRESS && !device[0] &&
+                 r->address.prefix < 8 * ip_size(&r->address.ip) && is_node &&
+                 !is_in_local_subnet(&r->address.ip))
+                text_copy(
+                        text, OBSTACLE_TEXT_SIZE,
+                        "no interface is in the subnet of this address, so the group cannot start here; name the interface in the 'device' setting");
+        else if (is_disk_missing(g, r))
+                text_format(
+                        text, OBSTACLE_TEXT_SIZE,
+                        "device %s does not exist; attach the shared disk to this machine, or correct the 'device' setting",
+                        r->filesystem.device);
+        else
+                return false;
+        return true;
+}
