@@ -31,11 +31,30 @@
       ansible.builtin.set_fact:
         _haven_node: "{{ _haven_status.nodes | selectattr('name', 'eq', _haven_status.self) | first }}"
 
+    - name: Wait until other nodes can take the groups
+      ansible.builtin.command:
+        argv: [haven, standby, "{{ _haven_node.name }}", --dry-run, --json]
+      register: _haven_prediction
+      until: not _haven_forbidden_stops
+      retries: "{{ 1 if ansible_check_mode else haven_timeout | int }}"
+      delay: 1
+      check_mode: false
+      changed_when: false
+      ignore_errors: true
+      no_log: true # the next task prints the part that matters
+
+    - name: Check that other nodes can take the groups
+      ansible.builtin.assert:
+        that: not _haven_forbidden_stops and (_haven_prediction.rc == 0 or _haven_stops | length > 0)
+        fail_msg: "{{ inventory_hostname }} was not rebooted: {{ _haven_prediction.stderr }}"
+        quiet: true
+
     # 'haven standby' would remove the time limit of an existing standby.
     - name: Move the groups off the node
       ansible.builtin.command:
         argv: >-
-          {{ (['haven', 'standby', _haven_node.name, '--wait'] if _haven_node.state == 'online'
+          {{ (['haven', 'standby', _haven_node.name, '--wait'] + (['--force'] if _haven_stops else [])
+              if _haven_node.state == 'online'
               else ['haven', 'wait', 'node', _haven_node.name, 'standby']) + ['--timeout', haven_timeout | int ~ 's'] }}
       changed_when: _haven_node.state == 'online'
 

@@ -20,7 +20,7 @@ _haven_outages: >-
   {% endfor %}
 
 # The reasons why the cluster cannot lose this node. The problem no-failover is left out because it also appears for the groups
-# of other nodes while this node is in standby. The last loop tests the groups of this node.
+# of other nodes while this node is in standby. `haven standby --dry-run` tests the groups of this node.
 _haven_obstacles: >-
   {% if not _haven_status.quorum.held -%}
   this node has no quorum;
@@ -33,10 +33,11 @@ _haven_obstacles: >-
      and problem.code not in ['no-failover'] + haven_reboot_ignore_problems -%}
   {{ problem.object }}: {{ problem.cause }} ({{ problem.code }});
   {% endfor -%}
-  {% for group in _haven_status.groups if group.name not in haven_reboot_ignore_groups -%}
-  {% if group.state in ['starting', 'stopping'] -%}
+  {% for group in _haven_status.groups
+     if group.name not in haven_reboot_ignore_groups and group.state in ['starting', 'stopping'] -%}
   group {{ group.name }} is {{ group.state }};
-  {% elif group.node == _haven_status.self and group.everywhere is not defined and not group.survives -%}
-  group {{ group.name }} would not fail over: {{ group.survives_text }};
-  {% endif -%}
   {% endfor %}
+
+# The groups that the standby of this node would stop, and those of them that must not stop.
+_haven_stops: "{{ (_haven_prediction.stdout | default('{}', true) | from_json).stops | default([]) }}"
+_haven_forbidden_stops: "{{ _haven_stops | difference(haven_reboot_ignore_groups) }}"
