@@ -83,7 +83,8 @@ foreach name, seed : {'resume-short-lease': 188813, 'switchover-target-lost': 10
 endforeach
 # Rare combinations of faults in groups with `instances` or `with`, which must keep a working node in service.
 foreach name, seed : {'retry-beside-instance': 8478, 'retry-beside-failing-retry': 22647, 'dependent-without-interface': 52589,
-                      'check-beside-failed-dependent': 23403, 'instance-with-failing-check': 71903}
+                      'check-beside-failed-dependent': 23403, 'instance-with-failing-check': 71903,
+                      'start-during-correction': 194865}
   schedules += {name: ['--seeds', '@0@:@0@'.format(seed), '--availability', '--dependents', '--arbiter', 'all', '--nodes', '2:4']}
 endforeach
 foreach name, arguments : schedules

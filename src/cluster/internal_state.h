@@ -159,6 +159,8 @@ struct retry_state {
         uint8_t last_node;   /* the node of the latest attempt */
         uint32_t definition; /* the last known value of cluster_group.definition */
         uint64_t outdated;   /* the nodes whose failure records date from an earlier definition */
+        uint64_t
+                outdated_start; /* the owner, as a mask, if its start has begun under an earlier definition */
 };
 
 /* Bookkeeping for one group that is kept only in this node's memory, outside the replicated state. It is

@@ -121,8 +121,12 @@ static void note_last_node(struct cluster *c, uint8_t g, uint8_t node)
 
 void retry_on_new_failure(struct cluster *c, uint8_t g, uint8_t node)
 {
-        c->tracking[g].retry.doublings = 0;
-        c->tracking[g].retry.recovered_at[node] = INSTANT_LONG_AGO;
+        struct retry_state *r = &c->tracking[g].retry;
+
+        r->outdated |= r->outdated_start & 1ULL << node;
+        r->outdated_start = 0;
+        r->doublings = 0;
+        r->recovered_at[node] = INSTANT_LONG_AGO;
         restart_delay(c, g, node);
         note_last_node(c, g, node);
 }
@@ -177,13 +181,16 @@ void retry_track_definition(struct cluster *c, uint8_t g)
         struct retry_state *r = &c->tracking[g].retry;
         uint32_t definition = c->settings->group[g].definition;
 
-        if (r->definition == definition && !r->outdated)
+        if (r->definition == definition && !r->outdated && !r->outdated_start)
                 return;
         if (r->definition != definition && r->definition != 0 && retry_is_enabled(c, g))
-                r->outdated = UINT64_MAX;
+                r->outdated = r->outdated_start = UINT64_MAX;
         r->definition = definition;
         const struct assignment *a = group_assignment(c, g);
+        bool starts =
+                a && a->owner != NODE_NONE && cluster_group_report(c, a->owner, g).state != OWNERSHIP_STARTED;
         r->outdated &= a ? a->failed : 0;
+        r->outdated_start &= starts ? 1ULL << a->owner : 0;
 }
 
 /* --- Queries --- */
