@@ -179,7 +179,10 @@ class Play:
 
     def hand(self, step):
         what, name = step.head.split()
-        {"power_cut": self.lab.power_cut, "power_on": self.lab.power_on}[what](self.server[name].machine)
+        if what == "verified":  # until then, a failure ends the failback without a restart
+            wait_for(lambda: self.status(name)["groups"][0].get("verification") == "passed", PATIENCE, "the check has passed")
+        else:
+            {"power_cut": self.lab.power_cut, "power_on": self.lab.power_on}[what](self.server[name].machine)
 
     def status(self, name):
         return json.loads(self.server[name].sh("haven status --json").stdout)
