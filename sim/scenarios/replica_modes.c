@@ -222,9 +222,12 @@ static void test_role_leaves_standby_node(struct scenario_context *s)
 static void test_primary_in_standby_awaits_handover(struct scenario_context *s)
 {
         make_beta_synchronous(s);
+        (void)world_drain_log(s->w);
         scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
         scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
+        scenario_expect(s, !strstr(world_drain_log(s->w), "not assigned to any node"),
+                        "the primary has stopped before the handover");
         scenario_expect_holder(s, 0, GAMMA);
 }
 

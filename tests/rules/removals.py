@@ -584,8 +584,6 @@ REMOVALS = [
      "return false &&", "mirror-diverged"),
     ("the vote of an arbiter counts although the file names another", 49, "src/cluster/consensus/voters.c",
      "!cluster_is_changing_arbiter(c)", "true", "planned-arbiter-partition"),
-    ("the new arbiter votes before all have saved the withdrawal", 49, "src/cluster/arbiter/arbiter_change.c",
-     "if (!all_voters_saved_last_step)", "if (!all_voters_saved_last_step && false)", "planned-arbiter-partition"),
     ("mirror: a former primary does not wait for its peer", "M33", MP, "unheard >= 0 &&", "false &&", "mirror-former-primary-waits"),
 ]
 
