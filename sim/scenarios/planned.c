@@ -30,8 +30,8 @@ static unsigned standby_count(struct scenario_context *s)
 static void test_simultaneous_standbys(struct scenario_context *s)
 {
         scenario_run_for_fraction_of(s, span_ms(100));
-        for (uint8_t node = ALPHA; node <= GAMMA; node++)
-                issue_checked(s, (uint8_t)((node + s->seed) % 3), COMMAND_STANDBY, node);
+        for (unsigned node = ALPHA; node <= GAMMA; node++)
+                issue_checked(s, (uint8_t)((node + s->seed) % 3), COMMAND_STANDBY, (uint8_t)node);
         scenario_run_for(s, span_s(10));
         scenario_expect(s, standby_count(s) == 2, "%u nodes are in standby", standby_count(s));
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "group0 has stopped");

@@ -456,7 +456,7 @@ def test_check_tells_good_from_bad(good, tmp_path):
     assert "(split brain); to prevent this, add a node, or add an arbiter of type witness," in haven("check", str(alone)).stdout
     three = tmp_path / "three.conf"
     three.write_text(alone.read_text() + "node gamma { address = {10.0.0.3, fd00::3} }\n")
-    assert "prevents split brain; if you change to an even number of nodes, you must add an arbiter" in haven("check", str(three)).stdout
+    assert "prevents split brain; if you change to an even number of nodes, add an arbiter" in haven("check", str(three)).stdout
     bad = tmp_path / "bad.conf"
     bad.write_text(good.read_text().replace("failback = auto", "failback = sometimes"))
     wrong = haven("check", str(bad))

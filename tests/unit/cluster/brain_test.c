@@ -601,7 +601,7 @@ static void a_command_result_of_a_later_release_has_a_text(void **state)
         for (int result = INT8_MIN; result <= INT8_MAX; result++) {
                 const char *text = cluster_command_error_text((enum command_error)result);
                 assert_int_equal(strstr(text, "this release does not know") != NULL,
-                                 result < COMMAND_OK || result > COMMAND_ERR_LOCK_NOT_HELD);
+                                 result < COMMAND_OK || result > COMMAND_ERR_OUTAGE);
         }
 }
 

@@ -39,7 +39,7 @@ static const struct row {
          "cluster: heartbeat 100ms -> 20ms\ncluster: dead 500ms -> 100ms\ncluster: warn 300ms -> 60ms\n",
          NULL},
         {CLUSTER NODES "arbiter ping { target = 10.0.0.254 }" GROUP CHECK "}" ALERT,
-         "arbiter: none -> ping\narbiter: target {} -> {10.0.0.254}\n", "the arbiter"},
+         "arbiter: none -> ping\narbiter: target {} -> {10.0.0.254}\n", NULL},
         {CLUSTER NODES "node x { address = 10.0.0.3 }" GROUP CHECK "}" ALERT, "node x: added\n", NULL},
         {CLUSTER "node a { address = 10.0.0.1 }\nnode b { address = 10.0.0.7 }" GROUP CHECK "}" ALERT,
          "node b: address {10.0.0.2} -> {10.0.0.7}\n", NULL},

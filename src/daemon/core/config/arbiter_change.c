@@ -15,7 +15,7 @@ static bool are_enough_nodes_online(const struct core *core, const struct config
         unsigned voters = 0, staying = 0;
         char text[CLUSTER_TEXT_SIZE];
 
-        for (uint8_t i = 0; i < core->config->node_count; i++) {
+        for (uint8_t i = 0; i < core->settings->node_count; i++) {
                 const char *name = core->config->node[i].name;
                 bool stays = config_find_node(fresh, name) >= 0;
                 if (stays &&

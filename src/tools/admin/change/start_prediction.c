@@ -86,8 +86,8 @@ static bool has_changed_resource(const struct prediction *p, const struct config
 
 static bool has_any_changed_resource(const struct prediction *p, const struct config_group *except)
 {
-        for (const struct config_group *g = p->fresh->group; g < p->fresh->group + p->fresh->group_count; g++)
-                if (g != except && has_changed_resource(p, g))
+        for (size_t i = 0; i < p->fresh->group_count; i++)
+                if (&p->fresh->group[i] != except && has_changed_resource(p, &p->fresh->group[i]))
                         return true;
         return false;
 }
