@@ -43,8 +43,8 @@ If that fails, it restores the previous version, waits for the groups again, and
 answer, for example because of a wrong port, has its *start-timeout* before that counts as a failure. A group that was down before the
 change causes no rollback.
 
-The command also waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is blocked
-or was refused, the exit status is 1, but the configuration stays in effect.
+The command also waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is
+blocked or was refused, the exit status is 1, but the configuration stays in effect.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon
 the change by themselves. *haven apply --list* shows whether the change was applied.
@@ -137,10 +137,10 @@ With *--json*, the output has *changed*, and *complete*, which is true after the
 # COLLECTING A REPORT
 
 *haven report* writes a tar archive to _FILE_, which must not exist. The default is _haven-report-DATE-TIME.tar_ in the current directory.
-For each node, the archive has the configuration in effect, the status, the links, the problems, the health checks, the last 1000 events, the last
-10000 lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names the nodes
-that it cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the archive) and
-*missing* (the nodes that sent no report).
+For each node, the archive has the configuration in effect, the status, the links, the problems, the health checks, the last 1000 events,
+the last 10000 lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names
+the nodes that it cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the
+archive) and *missing* (the nodes that sent no report).
 
 The secrets that *haven check --print* hides are hidden in all files of the archive, except for words of fewer than four letters or digits.
 The key and password files are not read. haven cannot recognize other secrets that your programs write to the log, so review the archive
