@@ -75,8 +75,9 @@ static bool was_last_shutdown_managed(struct data_context *d)
         if (m->unclean_shutdown || !stat_data_file(&d->settings, ARIA_CONTROL_FILE, &data) ||
             stat(m->log_path, &log) == -1)
                 return false;
-        return log.st_mtim.tv_sec != data.stx_mtime.tv_sec ? log.st_mtim.tv_sec > data.stx_mtime.tv_sec
-                                                           : log.st_mtim.tv_nsec >= data.stx_mtime.tv_nsec;
+        return log.st_mtim.tv_sec != data.stx_mtime.tv_sec
+                       ? log.st_mtim.tv_sec > data.stx_mtime.tv_sec
+                       : log.st_mtim.tv_nsec >= (long)data.stx_mtime.tv_nsec;
 }
 
 static bool has_stopped_server_run_outside(struct data_context *d)
