@@ -38,10 +38,10 @@ nothing is changed. The same applies if a running group could start on no node, 
 service. Otherwise the command prints the changes, their expected effects and each node's warnings, and installs the files. If the files are
 already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for what a change restarts.
 
-The command then waits until the groups that were running have started again and their checks have passed, and until a new arbiter can vote.
-If that fails, it restores the previous version, waits for the groups again, and exits with status 1. A program that runs but does not
-answer, for example because of a wrong port, has its *start-timeout* before that counts as a failure. A group that was down before the
-change causes no rollback.
+The command then waits until the groups that were running have started again and their checks have passed, and until a new witness, disk or
+etcd answers this node. If that fails, it restores the previous version, waits for the groups again, and exits with status 1. A program that
+runs but does not answer, for example because of a wrong port, counts as failed only after the longest *start-timeout* in its group. A group
+that was down before the change causes no rollback.
 
 The command also waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is
 blocked or was refused, the exit status is 1, but the configuration stays in effect.
@@ -117,8 +117,8 @@ node is not an error.
 Set up the new arbiter, change the *arbiter* section, and run *haven apply*. No group moves. All nodes that stay in the cluster must be
 online, and none may run a release that lacks this feature. The change raises the feature level to 8.
 
-No arbiter votes from the first node's reload until all configured nodes are online with the new file, which normally takes about a second.
-If half of the nodes fail in that time, the groups stop. They start again when the nodes return, or after *haven confirm-off*.
+No arbiter votes from the first node's reload until all configured nodes are online with the new file. If half of the nodes fail in that
+time, the groups stop. They start again when the nodes return, or after *haven confirm-off*.
 
 After such a change, the cluster also needs all nodes to complete one that you make while havend is stopped.
 

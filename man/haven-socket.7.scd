@@ -110,7 +110,7 @@ the groups might still be stopping or starting. If the requested state was alrea
 :  operation, [for]; used internally by *haven-apply*(8)
 
 *for* is a duration such as "2h"; in *reload*, it is that of *--confirm*. *on*, *accept_loss* and *force* are Boolean. An
-earlier release, which lacks *takes_force* in its status, refuses *force*. *who* names the person who
+earlier release, whose responses lack *takes_force*, refuses *force*. *who* names the person who
 gives the command, *about* a watched service such as "web:http", and *server* a real server's address with an optional port.
 
 Without *group* or *node*, *maintenance* applies to the whole cluster.
