@@ -343,8 +343,9 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
                 admin.origin_expires = instant_add(instant_now(), ORIGIN_LIFETIME);
                 api_reply_send(reply, 0, "done");
         } else {
-                api_reply_send(reply, -EINVAL,
-                               "the operation of admin must be check, listen, sync or origin");
+                api_reply_send(
+                        reply, -EINVAL,
+                        "the operation of admin must be check, record-arbiter, listen, sync or origin");
         }
 }
 

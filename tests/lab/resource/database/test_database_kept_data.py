@@ -28,7 +28,7 @@ class Site(Pair):
             self.file = self.sql("alpha", "select pg_relation_filepath('customers')")
         else:
             self.sql("alpha", "create table customers as select seq n from seq_1_to_5000")
-            # mariadb-backup can omit the file of a table whose pages have not been written yet.
+            # The backup must contain the file of this new table, so its pages are written first.
             self.sql("alpha", "flush tables customers for export; unlock tables")
             self.file = "haven_rows/customers.ibd"
 
