@@ -298,6 +298,8 @@ def test_with_a_hash_downloads_go_on_through_a_move_and_a_power_cut(farm):
     c = f.cluster
     c.wait_group("lb", "alpha")
     wait_for(lambda: len(f.share(1)) == 1 and f.share(1) != {"none": 1}, 20, "it serves")
+    f.wait_state("one", "up")  # the table is complete only after the first check of both servers
+    f.wait_state("two", "up")
     assert len(f.share()) == 1, "a client has its server"
     server = f.get()
     download = f.client.start("download", "curl", "-sN", "-m", "600", "http://%s/slow" % VIP)
