@@ -143,6 +143,8 @@ void promotable_on_instance_event(void *user, struct resource *r, enum resource_
                 break;
         default:
                 assert(event == RESOURCE_EV_FAILED);
+                if (promotion_election_phase(p) == ELECTION_AWAITS_STOP && !ocf_has_no_processes(r))
+                        break; /* begin_next_action() repeats the health check afterward. */
                 if (!p->operation.has_run)
                         promotable_abort_change(p);
                 promotable_set_role(p, ROLE_FAILED);
@@ -319,7 +321,10 @@ static bool deliver_notification(struct promotable_resource *p)
 
 static void begin_next_action(struct promotable_resource *p)
 {
-        if (p->role == ROLE_UNKNOWN || p->probe_due) {
+        enum election_phase election = promotion_election_phase(p);
+        bool was_excused = p->role == ROLE_UNPROMOTED && p->instance->state == RESOURCE_FAILED;
+
+        if (p->role == ROLE_UNKNOWN || p->probe_due || (was_excused && election != ELECTION_AWAITS_STOP)) {
                 p->probe_due = false;
                 resource_probe(p->instance, true);
                 return;
@@ -350,7 +355,7 @@ static void begin_next_action(struct promotable_resource *p)
                 ocf_notify_send_pre(&p->r, &p->operation, action_names[p->change],
                                     role_letter(p->role == ROLE_FAILED ? p->exited_as : p->role));
                 promotable_schedule_step(p);
-        } else if ((p->r.state == RESOURCE_STARTING || promotion_awaits_election(p)) &&
+        } else if ((p->r.state == RESOURCE_STARTING || election == ELECTION_OPEN) &&
                    p->role == ROLE_UNPROMOTED && ocf_replication_is_current(p) &&
                    promotable_has_elapsed(p->polled_at, SCORE_POLL_INTERVAL)) {
                 p->polled_at = instant_now();
@@ -388,7 +393,7 @@ static const char *ineligible_reason(struct promotable_resource *p)
         if (!p->should_run || p->role == ROLE_PROMOTED || p->role == ROLE_UNKNOWN)
                 return NULL;
         if (p->role == ROLE_UNPROMOTED)
-                return promotion_blocked_reason(p);
+                return promotion_election_phase(p) == ELECTION_NONE ? promotion_blocked_reason(p) : NULL;
         return p->start_failures > 0 && !promotion_is_crashed_last_primary(p)
                        ? p->failure_reason
                        : promotion_start_blocked_reason(p);

@@ -152,8 +152,16 @@ void promotion_update_standing(struct promotable_resource *p);
 /* Returns true if the local server has crashed as a primary, and it is certain that no other instance has been
  * promoted since. */
 bool promotion_is_crashed_last_primary(const struct promotable_resource *p);
-/* Returns true if the local replica can get a promotion score only from a health check that is yet to run. */
-bool promotion_awaits_election(const struct promotable_resource *p);
+/* The state of the election that the agent mariadb holds after a failure of the primary, as it concerns a
+ * replica that has kept running. */
+enum election_phase {
+        ELECTION_NONE,
+        /* The failed primary still has its score. The replica's health check can fail on the lost connection,
+         * which the notification of the primary's demotion then closes. */
+        ELECTION_AWAITS_STOP,
+        ELECTION_OPEN, /* No node has a score, so the next health checks elect a replica. */
+};
+enum election_phase promotion_election_phase(const struct promotable_resource *p);
 /* Returns why the stopped local instance must not be started yet, or NULL. */
 const char *promotion_start_blocked_reason(struct promotable_resource *p);
 /* Returns why the running local instance may not be promoted, or NULL. */

@@ -72,9 +72,20 @@ static void correct_election(const struct promotable_resource *p, int primary)
                 promotion_set_attribute(p, "master-", NULL);
 }
 
-bool promotion_awaits_election(const struct promotable_resource *p)
+enum election_phase promotion_election_phase(const struct promotable_resource *p)
 {
-        return has_election(p) && p->standing == STANDING_SURVIVOR && promotion_find_primary(p) < 0;
+        enum election_phase phase = ELECTION_OPEN;
+
+        if (!has_election(p) || p->role != ROLE_UNPROMOTED || p->standing != STANDING_SURVIVOR ||
+            promotion_find_primary(p) >= 0 || get_score(p, p->r.context->setup.self) != SCORE_NONE)
+                return ELECTION_NONE;
+        for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
+                if (is_candidate(p, n))
+                        return ELECTION_NONE;
+                if (get_score(p, n) != SCORE_NONE)
+                        phase = ELECTION_AWAITS_STOP;
+        }
+        return phase;
 }
 
 /* Unlike the attributes, the note with the name of the last primary's node outlives a power cut. */
