@@ -124,7 +124,7 @@ MySQL and Percona Server are not supported, and are refused without any change. 
 	As for *postgresql*. Default: none.
 
 *never-promote* = _LIST_
-	The same as *asynchronous*, because the only synchronous replica must be one that can take over. Default: none.
+	As for *postgresql*, but these replicas are asynchronous, because the only synchronous replica must be able to take over. Default: none.
 
 *synchronous-strict* = *yes*|*no*
 	As for *postgresql*. Default: no.
@@ -204,8 +204,9 @@ haven never automatically promotes a node that is named in *asynchronous*, *dela
 predicts a failover. The settings must leave at least one node that can become the primary. *haven reload* applies them; a primary that is
 added to one of them remains the primary until the group next moves.
 
-Only *haven move* _GROUP_ _NODE_ *--accept-loss* promotes such a node. Writes that the replica has not received are lost, and a delayed
-replica first applies everything that it has received. _replicas.md_ has the procedure, also for a cluster without a quorum.
+*haven move* _GROUP_ _NODE_ switches over without loss to a node that only *asynchronous* names. The replica first becomes synchronous, so
+commits wait for it during the move. In all other cases, add *--accept-loss*. Writes that the replica has not received are then lost, and a
+delayed replica first applies everything that it has received. _replicas.md_ has the procedure, also for a cluster without a quorum.
 
 If only a never-promoted PostgreSQL replica, or one in standby, has all acknowledged writes, another replica fetches the missing WAL from it
 and is then promoted without loss. If that WAL has been removed, the replica takes a full copy first. The group is *blocked* meanwhile.

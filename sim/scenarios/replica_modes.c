@@ -60,9 +60,6 @@ static void test_async_replica_fails(struct scenario_context *s)
 /* Makes the primary fail while beta is not synchronous, so that an operator has to promote gamma. */
 static void check_manual_promotion(struct scenario_context *s, const char *reason)
 {
-        scenario_move_group(s, 0, GAMMA);
-        scenario_run_for(s, span_s(2));
-        scenario_expect_holder(s, 0, ALPHA);
         world_cut_replication(s->w, ALPHA, BETA, true);
         world_cut_replication(s->w, GAMMA, BETA, true); /* beta cannot fetch the writes either */
         scenario_run_for(s, span_s(2));
@@ -94,8 +91,47 @@ static void test_async_replica_is_promoted(struct scenario_context *s)
         scenario_expect_sync_set(s, 3);
 }
 
+static void expect_move_refused(struct scenario_context *s)
+{
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_move_to_async_replica(struct scenario_context *s)
+{
+        uint32_t starts = world_start_count(s->w, 0);
+
+        scenario_run_for_fraction_of(s, span_ms(300));
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(4));
+        scenario_expect_holder(s, 0, GAMMA);
+        scenario_expect(s, world_start_count(s->w, 0) == starts + 1, "group0 took a detour");
+        scenario_expect_writes(s, span_ms(100));
+        /* The exception ends with the move: after a failover, the replica is asynchronous again. */
+        world_power_off(s->w, GAMMA);
+        scenario_run_for(s, span_s(4));
+        world_power_on(s->w, GAMMA);
+        scenario_run_for(s, span_s(20));
+        scenario_expect_sync_set(s, 3);
+}
+
+static void test_move_to_async_replica_fails(struct scenario_context *s)
+{
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
+        scenario_run_for(s, span_ms(80)); /* gamma lacks acknowledged writes, but still seems responsive */
+        expect_move_refused(s);
+        scenario_run_for(s, span_s(3));
+        expect_move_refused(s);
+        world_cut_replication(s->w, ALPHA, GAMMA, false);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_sync_set(s, 3);
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
 static void test_operator_overrides_never_promote(struct scenario_context *s)
 {
+        expect_move_refused(s);
         scenario_expect_sync_set(s, 7);
         check_manual_promotion(s, "gamma has all acknowledged writes, but is never promoted automatically");
         scenario_expect_sync_set(s, 7);
@@ -322,6 +358,16 @@ const struct scenario scenarios_replica_modes[] = {
          THREE_NODE_CONFIG(.asynchronous = 4), test_async_replica_fails},
         {"replicas-asynchronous-one-is-promoted", "K10: only an operator can promote an asynchronous replica",
          THREE_NODE_CONFIG(.asynchronous = 4), test_async_replica_is_promoted},
+        {"replicas-move-to-asynchronous", "K9, K10: a move makes an asynchronous replica synchronous first",
+         THREE_NODE_CONFIG(.asynchronous = 4), test_move_to_async_replica},
+        {"replicas-move-to-asynchronous-by-handover",
+         "K13: an asynchronous replica receives the only synchronous role for a move",
+         THREE_NODE_CONFIG(.asynchronous = 4, .one_sync_replica = true), test_move_to_async_replica},
+        {"replicas-move-to-asynchronous-fails", "K13: a move to a replica that cannot catch up is canceled",
+         THREE_NODE_CONFIG(.asynchronous = 4), test_move_to_async_replica_fails},
+        {"replicas-move-to-delayed-is-refused",
+         "K10: no move promotes an asynchronous, never-promoted replica",
+         THREE_NODE_CONFIG(.asynchronous = 4, .never_promoted = 4), expect_move_refused},
         {"replicas-synchronous-one-is-promoted",
          "K10: only an operator can promote a replica excluded from failover, even if up to date",
          THREE_NODE_CONFIG(.never_promoted = 4), test_operator_overrides_never_promote},

@@ -290,6 +290,9 @@ void world_issue_command(struct world *w, uint8_t node, struct cluster_command o
 {
         if (order.type == COMMAND_CONFIRM_OFF)
                 world_report_confirmed_off(w, node, order.node);
+        if (order.type == COMMAND_MOVE && order.node != NODE_NONE)
+                w->manually_promoted |=
+                        w->config.asynchronous & ~w->config.never_promoted & 1ULL << order.node;
         machine_process_event(w, &w->machine[node],
                               &(struct cluster_event){.type = CLUSTER_EV_COMMAND, .command = order});
 }

@@ -48,6 +48,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         group->remote_start = c->remote_start;
         if (group->replicated && !(file & VARIANT_DEFAULT_REPLICA_MODES)) {
                 group->asynchronous = c->asynchronous;
+                group->promoted_by_move = c->asynchronous & ~c->never_promoted;
                 group->never_promoted = c->never_promoted | c->asynchronous;
                 group->strict = c->strict;
         }

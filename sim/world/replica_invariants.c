@@ -27,7 +27,9 @@ void world_check_promotion(struct world *w, uint8_t node, bool accepted)
 
 void world_check_strict_write(struct world *w, uint8_t node, uint64_t confirmed)
 {
-        if (w->config.strict && !(confirmed & ~w->config.asynchronous) && !w->used_default_replica_modes)
+        uint64_t asynchronous = w->config.asynchronous & ~w->manually_promoted;
+
+        if (w->config.strict && !(confirmed & ~asynchronous) && !w->used_default_replica_modes)
                 world_record_node_violation(w, VIOLATION_LOST_WRITE,
                                             "a write is acknowledged without a replica in strict mode", node,
                                             NODE_NONE);

@@ -217,7 +217,7 @@ struct world {
         /* Some node has used VARIANT_DEFAULT_REPLICA_MODES, which turns off asynchronous replicas,
          * never-promoted replicas and strict mode. The checks of replica_invariants.h then do not apply. */
         bool used_default_replica_modes;
-        uint64_t manually_promoted; /* nodes that an operator has promoted */
+        uint64_t manually_promoted; /* nodes that an operator has promoted or tried to promote */
         uint32_t flapping;          /* generation number; flap events of earlier generations are ignored */
         int64_t last_partition;     /* when a node was last cut off from another or paused; -1: never */
         bool detects_conflicts;

@@ -310,8 +310,12 @@ static inline bool cluster_voters_support(const struct cluster *c, uint8_t level
 }
 
 /* replication/handover.c */
-/* Makes each replica eligible in `q` that could be given the synchronous role. Returns whether `q` changed. */
-bool handover_assume_candidates_in_sync(const struct cluster *c, struct placement_query *q);
+/* Makes each replica eligible in `q` that could be given the synchronous role. `target` is the target of a move
+ * that is only being considered, or NODE_NONE. Returns whether `q` changed. */
+bool handover_assume_candidates_in_sync(const struct cluster *c, struct placement_query *q, uint8_t target);
+/* Returns the mask of the asynchronous replica to which an operator has moved the group, or 0. Rules K9 and K10
+ * do not apply to it. */
+uint64_t handover_asynchronous_target(const struct cluster *c, uint8_t g);
 /* Updates `handover` in struct group_replication for all groups. */
 void handover_update_as_owner(struct cluster *c);
 /* Returns the synchronous replica that must make room for the successor, as a node mask; 0 if none must. */

@@ -53,7 +53,7 @@ static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint
         placement_build_query(c, &q);
         placement_compute(&q, p);
         if (after_handover)
-                handover_assume_candidates_in_sync(c, &q);
+                handover_assume_candidates_in_sync(c, &q, node);
         uint64_t unit = placement_colocated_groups(&q, g);
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node ? 1ULL << i : 0;

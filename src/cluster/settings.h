@@ -83,6 +83,8 @@ struct cluster_group {
         /* Mask of the replicas that only an operator may promote (replication rule K10). Includes the
          * asynchronous replicas. */
         uint64_t never_promoted;
+        /* Mask of the asynchronous replicas that `haven move` may make synchronous, and then promote. */
+        uint64_t promoted_by_move;
         /* The primary acknowledges no write while it has no synchronous replica (replication rule K11). */
         bool strict;
         enum cluster_initial_state initial;

@@ -43,6 +43,7 @@ static void fill_replication_settings(const struct config *c, const struct confi
                 struct config_replica replica = config_replica_for_node(copy, c->node[to->node[i]].name);
                 to->asynchronous |= (uint64_t)replica.asynchronous << to->node[i];
                 to->never_promoted |= (uint64_t)replica.never_promote << to->node[i];
+                to->promoted_by_move |= (uint64_t)replica.promoted_by_move << to->node[i];
         }
 }
 

@@ -34,6 +34,7 @@ struct config_replica {
         char node[NAME_SIZE];
         bool asynchronous;
         bool never_promote;
+        bool promoted_by_move; /* Implied if only `asynchronous` names the node. */
         span delay;
 };
 

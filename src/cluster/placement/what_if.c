@@ -46,7 +46,8 @@ void what_if_simulate(const struct cluster *c, const struct what_if_scenario *wh
         placement_build_query(c, &q);
         q.document = &d;
         if (what->group < c->settings->group_count || what->standby)
-                handover_assume_candidates_in_sync(c, &q);
+                handover_assume_candidates_in_sync(
+                        c, &q, what->group < c->settings->group_count ? what->to : NODE_NONE);
         apply_scenario(what, &q, &d);
         if (ret_place && what->group < c->settings->group_count)
                 *ret_place = placement_eligibility_for_groups(&q, placement_colocated_groups(&q, what->group),

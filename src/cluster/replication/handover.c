@@ -1,9 +1,9 @@
 /* Hands the synchronous role to the replica that placement needs (replication rule K13).
  *
- * If the engine limits the number of synchronous replicas, a healthy replica can be outside the synchronous
- * set only because the set is full. The owner reports such replicas as candidates. Placement is then computed
- * a second time, as if the candidates were synchronous, and the difference shows which of them is needed. The
- * set itself changes by rules K1 and K2, so this file has no part in safety. */
+ * A healthy replica can be outside the synchronous set only because the engine limits the size of the set, or
+ * because the replica is configured as asynchronous. The owner reports such replicas as candidates. Placement
+ * is then computed a second time, as if the candidates were synchronous, and the difference shows which of
+ * them is needed. The set itself changes by rules K1 and K2, so this file has no part in safety. */
 #include "cluster/cluster_internal.h"
 
 /* How long the synchronous replica must have been unable to take over, unless it is in standby. A handover
@@ -28,18 +28,28 @@ static uint64_t node_bit(uint8_t node)
         return node == NODE_NONE ? 0 : 1ULL << node;
 }
 
-static bool uses_handover(const struct cluster *c, uint8_t g)
+/* Returns the nodes that can be candidates. */
+static uint64_t handover_nodes(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
+        bool limited = group->sync_replicas_max && group->node_count > group->sync_replicas_max + 1;
+        uint64_t nodes = (limited ? ~group->asynchronous : 0) | group->promoted_by_move;
 
-        return group->sync_replicas_max && group->node_count > group->sync_replicas_max + 1 &&
-               cluster_voters_support(c, FEATURE_RECOVERY);
+        return nodes && cluster_voters_support(c, FEATURE_RECOVERY) ? nodes : 0;
+}
+
+uint64_t handover_asynchronous_target(const struct cluster *c, uint8_t g)
+{
+        uint64_t nodes = c->settings->group[g].promoted_by_move;
+        const struct assignment *a = nodes ? group_assignment(c, g) : NULL;
+
+        return a ? nodes & node_bit(a->move_target) : 0;
 }
 
 /* Returns the candidates that the group's owner reports. */
 static uint64_t reported_candidates(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = c->settings->group[g].sync_replicas_max ? group_assignment(c, g) : NULL;
+        const struct assignment *a = handover_nodes(c, g) ? group_assignment(c, g) : NULL;
 
         if (!a || a->owner == NODE_NONE || !peer_is_online(c, a->owner))
                 return 0;
@@ -47,7 +57,7 @@ static uint64_t reported_candidates(const struct cluster *c, uint8_t g)
         return epoch_equal(report.epoch, a->epoch) ? report.candidates : 0;
 }
 
-bool handover_assume_candidates_in_sync(const struct cluster *c, struct placement_query *q)
+bool handover_assume_candidates_in_sync(const struct cluster *c, struct placement_query *q, uint8_t target)
 {
         bool changed = false;
 
@@ -55,7 +65,9 @@ bool handover_assume_candidates_in_sync(const struct cluster *c, struct placemen
                 for (uint64_t left = reported_candidates(c, g); left; left &= left - 1) {
                         uint8_t node = (uint8_t)__builtin_ctzll(left);
                         if (node >= c->settings->node_count ||
-                            q->eligibility[g][node] != ELIGIBILITY_OUT_OF_SYNC)
+                            !(q->eligibility[g][node] == ELIGIBILITY_OUT_OF_SYNC ||
+                              (q->eligibility[g][node] == ELIGIBILITY_NEVER_PROMOTED &&
+                               c->settings->group[g].promoted_by_move & node_bit(target) & node_bit(node))))
                                 continue;
                         q->eligibility[g][node] =
                                 replication_has_primary_just_exited(c, g, node) ? ELIGIBILITY_PRIMARY_EXITED
@@ -94,7 +106,7 @@ static uint64_t find_candidates(const struct cluster *c, uint8_t g)
         const struct group_replication *k = &c->replication[g];
         uint64_t found = 0;
 
-        if (!uses_handover(c, g) || c->ownership[g].state != OWNERSHIP_STARTED ||
+        if (!handover_nodes(c, g) || c->ownership[g].state != OWNERSHIP_STARTED ||
             c->ownership[g].freezing.phase != FREEZE_NONE || c->state.document.maintenance)
                 return 0;
         for (uint8_t i = 0; i < group->node_count; i++) {
@@ -108,7 +120,7 @@ static uint64_t find_candidates(const struct cluster *c, uint8_t g)
                     (k->report.responsive & node_bit(node) || reconnects))
                         found |= node_bit(node);
         }
-        return found & ~group->asynchronous & ~k->handover.failed;
+        return found & handover_nodes(c, g) & ~k->handover.failed;
 }
 
 static void end_overdue_handover(struct cluster *c, uint8_t g)
@@ -129,7 +141,7 @@ static void compute_pair(const struct cluster *c, const struct placement_query *
 {
         struct placement_query assumed = *q;
 
-        handover_assume_candidates_in_sync(c, &assumed);
+        handover_assume_candidates_in_sync(c, &assumed, NODE_NONE);
         placement_compute(q, ret->actual);
         placement_compute(&assumed, ret->ideal);
 }
@@ -201,10 +213,10 @@ uint64_t handover_choose_replica_to_remove(struct cluster *c, uint8_t g)
 {
         struct group_replication *k = &c->replication[g];
         uint64_t replicas = k->request.requested & ~node_bit(c->settings->self);
+        int limit = c->settings->group[g].sync_replicas_max;
 
-        if (!(k->handover.successor & k->report.responsive & ~replicas) || !k->handover.due ||
-            instant_before(c->now, k->handover.next_removal) ||
-            __builtin_popcountll(replicas) < c->settings->group[g].sync_replicas_max)
+        if (!limit || !(k->handover.successor & k->report.responsive & ~replicas) || !k->handover.due ||
+            instant_before(c->now, k->handover.next_removal) || __builtin_popcountll(replicas) < limit)
                 return 0;
         k->handover.next_removal = instant_add(c->now, HANDOVER_INTERVAL_MIN);
         return replicas & -replicas;
@@ -219,7 +231,7 @@ static void cancel_failed_move(struct cluster *c, uint8_t g, uint64_t unit)
         const struct assignment *a = group_assignment(c, g);
         uint8_t target = a->move_target;
 
-        if (target == NODE_NONE || a->owner == NODE_NONE || !uses_handover(c, g) ||
+        if (a->owner == NODE_NONE || !(handover_nodes(c, g) & node_bit(target)) ||
             (a->sync_set | reported_candidates(c, g)) & node_bit(target) ||
             !peer_holds_epoch(c, a->owner, g, a->epoch) ||
             cluster_group_report(c, a->owner, g).state != OWNERSHIP_STARTED)
@@ -240,13 +252,13 @@ void handover_adjust_placement(struct cluster *c, const struct placement_query *
 {
         struct placement_query assumed = *q;
         struct placement ideal[CLUSTER_GROUPS_MAX];
-        bool differs = handover_assume_candidates_in_sync(c, &assumed);
+        bool differs = handover_assume_candidates_in_sync(c, &assumed, NODE_NONE);
 
         if (differs)
                 placement_compute(&assumed, ideal);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = group_assignment(c, g);
-                if (!a || !c->settings->group[g].sync_replicas_max)
+                if (!a || !handover_nodes(c, g))
                         continue;
                 cancel_failed_move(c, g, placement[g].unit);
                 if (!differs || !reported_candidates(c, g) ||

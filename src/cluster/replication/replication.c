@@ -119,10 +119,15 @@ static bool is_group_member(const struct cluster *c, uint8_t g, uint8_t node)
         return is_in_node_list(group, node) && !(c->settings->vacant & node_bit(node));
 }
 
-/* Returns whether the node's replica is configured never to be synchronous (replication rule K9). */
+/* Returns the replicas that must not be synchronous (replication rule K9). */
+static uint64_t asynchronous_replicas(const struct cluster *c, uint8_t g)
+{
+        return c->settings->group[g].asynchronous & ~handover_asynchronous_target(c, g);
+}
+
 static bool is_asynchronous(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        return c->settings->group[g].asynchronous & node_bit(node);
+        return asynchronous_replicas(c, g) & node_bit(node);
 }
 
 static bool is_leaving(const struct cluster *c, uint8_t node)
@@ -378,7 +383,7 @@ static struct replication_instructions build_replication_instructions(const stru
                                                                          : NODE_NONE;
         }
         s.strict = c->settings->group[g].strict;
-        s.asynchronous = c->settings->group[g].asynchronous & ~s.sync_set;
+        s.asynchronous = asynchronous_replicas(c, g) & ~s.sync_set;
         if (holds_group(c, g)) {
                 /* A node that holds the group must not become a replica, because clients still reach it at
                  * the group's address (replication rule K8). */

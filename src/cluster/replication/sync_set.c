@@ -42,13 +42,12 @@ static bool may_keep_group(const struct cluster *c, uint8_t g, const struct assi
 }
 
 /* Returns whether the node must not be promoted, because its replica is configured that way (replication rule
- * K10). There are two exceptions. A node that is already the primary may remain the primary. The only node
- * with the latest data may also be promoted, because it was the primary before or an operator has chosen
- * it. */
+ * K10). A node that is already the primary may remain the primary. The only node with the latest data may
+ * also be promoted, because it was the primary before or an operator has chosen it. */
 static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const struct assignment *a,
                                    uint8_t node)
 {
-        return c->settings->group[g].never_promoted & node_bit(node) &&
+        return c->settings->group[g].never_promoted & ~handover_asynchronous_target(c, g) & node_bit(node) &&
                !(a && a->sync_set & node_bit(node) &&
                  (a->sync_set == node_bit(node) || a->owner == node || a->from == node));
 }

@@ -162,6 +162,7 @@ struct config_replica config_replica_for_node(const struct config_resource *data
                         found = config_as_database(database)->replica[i];
         /* Add the implied settings. MariaDB has only one synchronous replica, which must be able to take
          * over, so a MariaDB replica that is never promoted is also asynchronous. */
+        found.promoted_by_move = found.asynchronous && !found.never_promote && found.delay.us == 0;
         found.asynchronous |=
                 found.delay.us != 0 || (found.never_promote && database->kind == RESOURCE_MARIADB);
         found.never_promote |= found.asynchronous;

@@ -448,6 +448,12 @@ static const char *refused_move_text(const struct core *core, const struct reque
                 text_format(text, size,
                             "cannot move %s to %s: %s; fix the cause and run 'haven clear %s' first",
                             c->group, c->node, why, c->group);
+        else if (code == CODE_REPLICA_NEVER_PROMOTED &&
+                 core->settings->group[group].promoted_by_move >> node & 1)
+                text_format(
+                        text, size,
+                        "cannot move %s to %s: its asynchronous replica does not replicate from a running primary, or lags too much. If the primary is lost, add --accept-loss, which gives up the writes that this replica lacks",
+                        c->group, c->node);
         else if (code == CODE_REPLICA_NEVER_PROMOTED)
                 text_format(
                         text, size,

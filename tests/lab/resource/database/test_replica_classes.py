@@ -186,6 +186,23 @@ def test_an_asynchronous_replica_serves_reports_and_outlives_the_first_site(requ
     db.wait_customers("gamma", "a", "b", "c")
 
 
+@BOTH
+def test_a_move_to_an_asynchronous_replica_loses_no_write(request, lab, engine):
+    db = Database(request, lab, engine, "asynchronous = {gamma}")
+    db.wait_set("alpha", "beta")
+    writer = db.writer()
+    for target in ("gamma", "alpha"):
+        writer.wait_commit(timeout=120)
+        db.c.move_when_fit(GROUP, target)
+        assert db.c.owner(GROUP) == target
+    db.wait_set("alpha", "beta")
+    writer.wait_commit(timeout=60)
+    writer.stop()
+    assert databases.check([writer]) > 0
+    db.wait_text("gamma", "replicating from alpha")
+    db.assert_cannot_acknowledge("gamma", "alpha")
+
+
 def assert_suspended(db, writer, event):
     """Calls `event` while writes are suspended. No commit is acknowledged until the problem is confirmed afterward."""
     wait_problem(db.c, "writes-suspended")
