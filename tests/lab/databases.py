@@ -234,15 +234,16 @@ def write(a, engine):
                 sys.exit("databases.py: cannot begin: %s" % error)
             time.sleep(0.05)
     clients = [Client(engine, itertools.count(a.first + i, a.clients), journal, a.interval, a.retry) for i in range(a.clients)]
-    try:
-        for client in clients:
-            threading.Thread(target=client.run, daemon=True).start()
-        signal.pause()
-    finally:
-        end, acks = now(), read_journals(a.journal)
-        if acks:
-            print("%d rows acknowledged in %.1f s, longest time without one %.3f s" % (
-                len(acks), end - acks[0].sent, longest_gap(acks, acks[0].sent, end)), flush=True)
+    endings = {signal.SIGTERM, signal.SIGINT}
+    signal.pthread_sigmask(signal.SIG_BLOCK, endings)
+    for client in clients:
+        threading.Thread(target=client.run, daemon=True).start()
+    signal.sigwait(endings)
+    end, acks = now(), read_journals(a.journal)
+    if acks:
+        print("%d rows acknowledged in %.1f s, longest time without one %.3f s" % (
+            len(acks), end - acks[0].sent, longest_gap(acks, acks[0].sent, end)), flush=True)
+    os._exit(0)  # The threads are still inside the client library, so its exit handlers must not run.
 
 
 # the truth
