@@ -146,7 +146,7 @@ def test_groups_that_cannot_run_or_fail_over_are_problems(cluster):
                "group batch {\n nodes = {gamma}\n %s\n}\n" % (sleeper % "job"),
                "group cache {\n nodes = {gamma}\n everywhere = yes\n %s\n}\n" % (sleeper % "daemon"))
     c.start()
-    c.haven("standby", "gamma")
+    c.haven("standby", "gamma", "--force")
     assert "fence device" in wait_problem(c, "no-failover", group="web")["remedy"]
     for name in ("batch", "cache"):
         assert wait_problem(c, "group-not-running", group=name)["severity"] == "service-down"
