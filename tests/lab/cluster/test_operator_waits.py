@@ -210,6 +210,8 @@ def test_first_start_of_a_database(lab, third):
     commands = printed(c, "alpha", "data-choice-required", "--accept-loss")
     if third == "fails":
         c.power_cut("gamma")
+        # A server that is just starting has not reported its data either, but only for a moment.
+        c.wait_status(lambda s: "waiting for gamma to" in s["groups"][0]["text"], "only gamma is awaited", timeout=PATIENCE)
         commands = printed(c, "alpha", "waiting-for-data-report", "--accept-loss")
     run_on(c, "alpha", *commands)
     c.wait_group(databases_haven.GROUP, "alpha", timeout=PATIENCE)
