@@ -265,7 +265,8 @@ def test_included_files_are_added_replaced_and_removed(site):
 
     os.unlink(c.machine("beta").path(ETC + "/conf.d/one.conf"))
     c.write("beta", group % ("two", c.process(7004, "two")), ETC + "/conf.d/two.conf")
-    c.run("beta", "apply")
+    assert "would undo version" in c.run("beta", "apply", check=False).stderr
+    c.run("beta", "apply", "--force")
     assert os.listdir(c.machine("alpha").path(ETC + "/conf.d")) == ["two.conf"] and "group two" in c.in_effect("alpha")
 
     c.write("alpha", group % ("stray", c.process(7005, "stray")), ETC + "/more.d/stray.conf")
