@@ -28,8 +28,6 @@ class Site(Pair):
             self.file = self.sql("alpha", "select pg_relation_filepath('customers')")
         else:
             self.sql("alpha", "create table customers as select seq n from seq_1_to_5000")
-            # The backup must contain the file of this new table, so its pages are written first.
-            self.sql("alpha", "flush tables customers for export; unlock tables")
             self.file = "haven_rows/customers.ibd"
 
     def wait_synchronous(self, count=2):
@@ -52,6 +50,9 @@ class Site(Pair):
         if self.postgresql:
             self.sh(node, "%s/pg_basebackup -h 127.0.0.1 -U postgres -c fast -F t -D %s" % (POSTGRESQL, self.backup))
         else:
+            # mariadb-backup can omit the file of a new table whose pages this server has not written yet.
+            assert self.sql(node, "select count(*) from customers") == "5000"
+            self.sql(node, "flush tables customers for export; unlock tables")
             self.sh(node, "set -e; mariadb-backup --backup --datadir={0} -S {0}/haven.sock --target-dir={1}; "
                           "mariadb-backup --prepare --target-dir={1}".format(self.data, self.backup))
         self.write_some()
