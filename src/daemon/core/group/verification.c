@@ -3,6 +3,7 @@
 
 #include "cluster/placement/planned.h"
 #include "config/resource_type.h"
+#include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
 
 #include <string.h>
@@ -90,12 +91,21 @@ static bool have_checks_passed(struct core *core, int group)
                core_get_group_check_result(core, g->name) != ENGINE_CHECKS_FAIL;
 }
 
+/* A database counts as started while haven-data applies new settings to it. */
+static bool is_applying_settings(const struct core *core, int group)
+{
+        const struct replica_view *view =
+                core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
+
+        return view && view->helper && data_helper_has_unproven_settings(view->helper);
+}
+
 static enum verification verify_running_group(struct core *core, int group, instant now)
 {
         struct group_verification *v = &core->started[group].verification;
         enum engine_progress progress = engine_get_progress(core->engine, group);
 
-        if (progress == ENGINE_PROGRESS_NOT_UP)
+        if (progress == ENGINE_PROGRESS_NOT_UP || is_applying_settings(core, group))
                 v->up_since = (instant){0};
         else if (v->up_since.us == 0)
                 v->up_since = now;

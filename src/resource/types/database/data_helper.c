@@ -41,6 +41,7 @@ struct data_helper {
         /* The server is being shut down, because its data directory changes or because
          * data_helper_shut_down() was called. */
         bool stopping_server;
+        bool settings_unproven; /* No server has run since the settings last changed. */
         /* Set by data_helper_shut_down(): haven-data is not restarted, and this struct is freed when
          * haven-data has exited. */
         bool final_shutdown;
@@ -122,8 +123,11 @@ static void handle_message(struct data_helper *p, const char *text, size_t n)
                         request_helper_exit(p);
                 return;
         }
-        if (message == DATA_MESSAGE_OBSERVED_STATE)
+        if (message == DATA_MESSAGE_OBSERVED_STATE) {
+                p->settings_unproven &= p->exiting || (read.observed.role != DATA_ROLE_PRIMARY &&
+                                                       read.observed.role != DATA_ROLE_REPLICA);
                 p->events->on_status(p->user, &read.observed);
+        }
         if (message == DATA_MESSAGE_EVENT)
                 p->events->on_event(p->user, read.event);
 }
@@ -311,6 +315,7 @@ void data_helper_reconfigure(struct data_helper *p, const struct data_settings *
         if (is_same_settings(&p->pending_settings, settings))
                 return;
         p->pending_settings = *settings;
+        p->settings_unproven = true;
         if (!p->helper.running) {
                 p->settings = *settings;
         } else if (!p->exiting && moved) {
@@ -327,6 +332,11 @@ void data_helper_set_desired_state(struct data_helper *p, const struct data_desi
         p->desired = *want;
         p->has_desired = true;
         send_desired_state(p);
+}
+
+bool data_helper_has_unproven_settings(const struct data_helper *p)
+{
+        return p->settings_unproven;
 }
 
 bool data_helper_is_running(const struct data_helper *p)

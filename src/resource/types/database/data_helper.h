@@ -25,6 +25,8 @@ struct data_helper *data_helper_new(struct resource_context *world, const char *
 /* Applies changed settings by starting a new haven-data, which takes over the server. If the data directory
  * has changed, the server is stopped first. */
 void data_helper_reconfigure(struct data_helper *p, const struct data_settings *settings);
+/* Returns true from a change of the settings until the new haven-data reports a running server. */
+bool data_helper_has_unproven_settings(const struct data_helper *p);
 /* Sends haven-data the complete desired state of the database server, which replaces the previous one. */
 void data_helper_set_desired_state(struct data_helper *p, const struct data_desired_state *want);
 bool data_helper_is_running(const struct data_helper *p);
