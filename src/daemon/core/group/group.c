@@ -215,7 +215,8 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
                 break;
         case ACTION_START:
                 core->started[a->group].adopted = core->started[a->group].failed_in_start = false;
-                core_verification_on_start(core, a->group, a->trial);
+                /* A process may have died unnoticed while it was frozen, so a resumed group may restart. */
+                core_verification_on_start(core, a->group, a->trial && !a->parked);
                 start_group(core, a);
                 break;
         case ACTION_ADOPT:
