@@ -208,11 +208,11 @@ def test_apply_stops_and_starts_an_address_and_a_checked_process_alone(lab, clus
     def has_address():
         return "10.77.0.112" in s.c.machine("alpha").run("ip", "address").stdout
 
-    def apply(text):
+    def apply(text, *options):
         (s.directory / "new.conf").write_text(text)
-        return s.c.machine("alpha").run(haven_program(), "-s", s.c["alpha"].socket, "apply", str(s.directory / "new.conf")).stdout
+        return s.c.machine("alpha").run(haven_program(), "-s", s.c["alpha"].socket, "apply", *options, str(s.directory / "new.conf")).stdout
 
-    said = apply(running.replace("warm = yes", "warm = yes  stopped = yes").replace("112/24 {", "112/24 { stopped = yes "))
+    said = apply(running.replace("warm = yes", "warm = yes  stopped = yes").replace("112/24 {", "112/24 { stopped = yes "), "--no-wait")
     assert "process echo" in said and "its other resources keep running" in said
     wait_problem(s.c, "group-check-down")
     assert not has_address()
