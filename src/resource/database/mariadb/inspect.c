@@ -458,6 +458,13 @@ static void inspect_data_directory(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         char why[DATA_TEXT_SIZE];
+
+        /* An operator might be replacing the directory. If it were created now, cp or mv would put the backup
+         * inside it. */
+        if (d->desired.goal == DATA_GOAL_DOWN && access(d->settings.data, F_OK) == -1 && errno == ENOENT) {
+                d->observed.data = DATA_REPLICA_EMPTY;
+                return;
+        }
         enum maria_datadir_state is = maria_data_belongs_to_group(&d->settings)
                                               ? MARIA_DATADIR_HAS_DATA
                                               : maria_classify_datadir(&d->settings, why);

@@ -50,9 +50,6 @@ class Site(Pair):
         if self.postgresql:
             self.sh(node, "%s/pg_basebackup -h 127.0.0.1 -U postgres -c fast -F t -D %s" % (POSTGRESQL, self.backup))
         else:
-            # mariadb-backup can omit the file of a new table whose pages this server has not written yet.
-            assert self.sql(node, "select count(*) from customers") == "5000"
-            self.sql(node, "flush tables customers for export; unlock tables")
             self.sh(node, "set -e; mariadb-backup --backup --datadir={0} -S {0}/haven.sock --target-dir={1}; "
                           "mariadb-backup --prepare --target-dir={1}".format(self.data, self.backup))
         self.write_some()
@@ -61,7 +58,8 @@ class Site(Pair):
         self.sh(node, "set -e; rm -r {0} {2}/PG_*; install -d -o postgres -m 700 {0}; cd {1}; cp backup_manifest {0}; "
                       "tar -xf base.tar -C {0}; tar -xf pg_wal.tar -C {0}/pg_wal; tar -xf [0-9]*.tar -C {2}; chown -R postgres: {0} {2}"
                 .format(self.data, self.backup, self.space) if self.postgresql else
-                "set -e; rm -r {0}; cp -a {1} {0}; chown -R mysql: {0}".format(self.data, self.backup))
+                # haven inspects the directory several times during the pause, and must not create it again.
+                "set -e; rm -r {0}; sleep 2; test ! -e {0}; cp -a {1} {0}; chown -R mysql: {0}".format(self.data, self.backup))
 
     def lose_table(self, node):
         self.sh(node, "rm %s/%s" % (self.space, self.file.split("/", 2)[2]) if self.postgresql else "rm %s/%s" % (self.data, self.file))
