@@ -84,7 +84,7 @@ endforeach
 # Rare combinations of faults in groups with `instances` or `with`, which must keep a working node in service.
 foreach name, seed : {'retry-beside-instance': 8478, 'retry-beside-failing-retry': 22647, 'dependent-without-interface': 52589,
                       'check-beside-failed-dependent': 23403, 'instance-with-failing-check': 71903,
-                      'start-during-correction': 194865}
+                      'start-during-correction': 194865, 'check-beside-unready-dependent': 258962}
   schedules += {name: ['--seeds', '@0@:@0@'.format(seed), '--availability', '--dependents', '--arbiter', 'all', '--nodes', '2:4']}
 endforeach
 foreach name, arguments : schedules

@@ -337,8 +337,10 @@ uint64_t placement_groups_that_move_with(const struct placement_query *q, uint8_
 {
         uint64_t linked = placement_colocated_groups(q, g),
                  rest = linked & ~find_failed_dependents(q, linked);
+        /* After a failure of `g`, a dependent that lacks an interface would not keep the others from moving. */
+        uint64_t ready = rest & ~find_separable_groups(q->settings, linked, rest & q->unready);
 
-        return rest & BIT(g) ? rest : linked;
+        return ready & BIT(g) ? ready : rest & BIT(g) ? rest : linked;
 }
 
 static struct colocation_unit make_colocation_unit(const struct placement_query *q, uint64_t linked)
