@@ -90,6 +90,8 @@ static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
         if (!reply)
                 return false;
         const json_t *path = find_local_best_path(reply), *peers = json_object_get(reply, "advertisedTo");
+        if (!peers) /* With ADD-PATH, FRR lists the peers in each path. */
+                peers = json_object_get(path, "advertisedTo");
         for (const struct bgp_session *s = q->session; path && s < q->session + q->session_count; s++)
                 ret_export->sessions += s->established && s->family == bgp_family_index(ip) &&
                                         json_object_get(peers, s->name);

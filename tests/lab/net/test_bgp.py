@@ -1,5 +1,6 @@
 """Virtual IPs and anycast addresses that BIRD or FRR announces to a router, with BFD. See docs/bgp.md."""
 import os
+import re
 import signal
 import subprocess
 
@@ -345,3 +346,14 @@ def test_the_helper_is_unprivileged_and_runs_only_while_bgp_is_configured(routed
     wait_for(lambda: not alpha.pids("haven-bgp"), 30, "the end of haven-bgp")
     status = c.wait_group("web", "alpha")
     assert not [p for p in problems(status) if p["code"].startswith("bgp-")]
+
+
+def test_frr_with_add_path_is_seen_to_export_the_route(routed):
+    c, network = routed(vip_group("frr"), "frr", start=False)
+    for daemon in network.daemons.values():
+        daemon.text = re.sub(r"( +neighbor \S+) activate\n", r"\g<0>\1 addpath-tx-all-paths\n", daemon.text)
+        assert "addpath" in daemon.text
+    network.start()
+    c.start()
+    wait_routes(network, "alpha")
+    wait_healthy(c)
