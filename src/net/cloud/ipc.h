@@ -117,7 +117,8 @@ struct cloud_id_cache {
         char action[PROVIDER_ID_SIZE];     /* The ID of an assignment that has not finished. */
         instant action_began;
         uint32_t is_vacant; /* Nonzero if the interface had no other Elastic IP when that was last read. */
-        uint32_t stale;     /* Set by haven-core: the next read is to look the IDs up again. */
+        uint64_t has_primary_ip; /* Nonzero once the server was seen to have the primary IP that it needs. */
+        uint32_t stale;          /* Set by haven-core: the next read is to look the IDs up again. */
 };
 
 /* The last credentials that haven-cloud has obtained for an account. */

@@ -8,6 +8,7 @@ from lab import now, wait_for
 from lab.cloud import HANG
 from lab.cloud_aws import TABLES, AwsPrivate
 from lab.cloud_hetzner import HetznerAlias, HetznerFloating
+from lab.cloud_openstack import OpenStack
 from lab.haven import process_text
 from lab.health import problems, wait_healthy, wait_problem
 
@@ -138,3 +139,35 @@ def test_move_to_the_last_holder_needs_no_api(lab, cluster):
     s.c.haven("online", "alpha")
     s.c.haven("move", "web", "alpha")
     s.wait_served("alpha")
+
+
+class WithoutPrimaryIp(HetznerFloating):
+    def server(self, name):
+        return {**super().server(name), "public_net": {"ipv4": None if name == "beta" else {"id": 1}, "ipv6": {"id": 2}}}
+
+
+def test_standby_without_a_primary_ip_is_a_problem(lab, cluster):
+    s = Site(lab, cluster, WithoutPrimaryIp(lab)).start(wait=False)
+    assert "no primary IP" in wait_problem(s.c, "provider-refused", node="beta")["cause"]
+
+
+class WithSubports(OpenStack):
+    """Each port is the parent of a trunk whose subport has the same MAC address."""
+    status = None
+
+    def api(self, request):
+        status, body, headers = super().api(request)
+        for port in list(body.get("ports", [])):
+            body["ports"].insert(0, {**port, "id": "5" + port["id"][1:], "fixed_ips": [{"ip_address": "172.16.9.9"}]})
+        return status, body, headers
+
+    def floating_ip(self, state):
+        entry = super().floating_ip(state)
+        return {**entry, "status": self.status or entry["status"]}
+
+
+def test_openstack_port_is_found_among_subports_and_its_status_is_quoted(lab, cluster):
+    s = Site(lab, cluster, WithSubports(lab), "provider-interval = 3s").start()
+    wait_for(s.client.node, 60, "the client is served")
+    s.cloud.status = "ERROR"
+    assert "ERROR" in wait_problem(s.c, "provider-unassigned")["cause"]

@@ -217,11 +217,33 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
                cloud_job_fail(j, CLOUD_REFUSED, "Hetzner Cloud has blocked the floating IP %s", j->ip);
 }
 
+/* Hetzner Cloud assigns a floating IP only to a server with a primary IP of the same family. That changes only
+ * while the server is off, so one successful check suffices. */
+static bool check_primary_ip(struct cloud_job *j)
+{
+        const char *family = strchr(j->ip, ':') ? "ipv6" : "ipv4";
+        char path[PATH_SIZE];
+
+        text_format(path, sizeof(path), "/servers/%s", j->cache->own_id);
+        json_t *json = call_api(j, NULL, path, NULL);
+        const json_t *addresses = json_object_get(json_object_get(json, "server"), "public_net");
+        bool ok = json &&
+                  (!json_is_null(json_object_get(addresses, family)) ||
+                   cloud_job_fail(j, CLOUD_REFUSED,
+                                  "this server has no primary IP of type %s, which a floating IP requires",
+                                  family));
+        json_decref(json);
+        return ok;
+}
+
 /* Tests that the API token has write access, by sending an empty update of the floating IP. */
 static bool floating_ip_check_assignable(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
+        if (!j->cache->has_primary_ip && !check_primary_ip(j))
+                return false;
+        j->cache->has_primary_ip = 1;
         text_format(path, sizeof(path), "/floating_ips/%s", j->cache->address_id);
         json_t *json = call_api(j, "PUT", path, json_object());
         bool ok = json != NULL;

@@ -5,6 +5,10 @@
 #include "base/text.h"
 #include "net/cloud/helper/http.h"
 
+#include <net/if.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
 #define PATH_SIZE 192
 
 #define LOGIN_RETRY_INTERVAL span_s(30)
@@ -178,6 +182,30 @@ static const char *first_ipv4(const json_t *port)
         return NULL;
 }
 
+/* The subports of a trunk usually have the MAC address of their parent. Returns the port whose fixed address is
+ * that of the interface, or NULL. */
+static const json_t *choose_port(const json_t *ports, const char *device)
+{
+        struct ifreq request = {0};
+        struct ip own = {0}, fixed;
+
+        if (json_array_size(ports) <= 1)
+                return json_array_get(ports, 0);
+        text_copy(request.ifr_name, sizeof(request.ifr_name), device);
+        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        if (fd == -1)
+                return NULL;
+        if (ioctl(fd, SIOCGIFADDR, &request) == 0)
+                (void)ip_from_sockaddr(&request.ifr_addr, &own);
+        close(fd);
+        for (size_t i = 0; i < json_array_size(ports); i++) {
+                const char *text = first_ipv4(json_array_get(ports, i));
+                if (text && ip_parse(text, &fixed) == 0 && ip_equal(&fixed, &own))
+                        return json_array_get(ports, i);
+        }
+        return NULL;
+}
+
 /* Caches the ID of the Neutron port that corresponds to the address's interface, and the port's fixed IP
  * address, to which OpenStack translates the floating IP. */
 static bool find_own_port(struct cloud_job *j)
@@ -187,16 +215,15 @@ static bool find_own_port(struct cloud_job *j)
         if (j->cache->own_id[0])
                 return true;
         json_t *ports = cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : NULL;
-        const json_t *port = json_array_size(ports) == 1 ? json_array_get(ports, 0) : NULL;
+        const json_t *port = choose_port(ports, j->vip->device);
         const char *fixed = first_ipv4(port);
-        bool ok =
-                fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
-                                cloud_job_store_id(j, j->cache->own_id, json_get_string(port, "id"),
-                                                   "port ID")
-                      : cloud_job_fail(
-                                j, CLOUD_REFUSED,
-                                "the project does not have exactly one IPv4 port with the MAC address of %s",
-                                j->vip->device);
+        bool ok = fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
+                                  cloud_job_store_id(j, j->cache->own_id, json_get_string(port, "id"),
+                                                     "port ID")
+                        : cloud_job_fail(
+                                  j, CLOUD_REFUSED,
+                                  "the project has no port with the MAC address and the IPv4 address of %s",
+                                  j->vip->device);
         json_decref(ports);
         return ok;
 }
@@ -215,7 +242,7 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
 
         if (j->reply.location == CLOUD_ASSIGNED_HERE &&
             strcmp(json_get_string(entry, "status"), "ACTIVE") != 0)
-                cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
+                cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, json_get_string(entry, "status"));
         json_decref(entries);
         return ok;
 }

@@ -117,6 +117,8 @@ static const char *describe_assignment(const struct reconcile_state *s,
         else if (s->location == CLOUD_ASSIGNED_HERE)
                 text_format(text, ASSIGNMENT_TEXT_SIZE, "the provider routes it to this node%s%s%s",
                             s->holder[0] ? " (" : "", s->holder, s->holder[0] ? ")" : "");
+        else if (s->location == CLOUD_ASSIGNMENT_PENDING && s->holder[0])
+                text_format(text, ASSIGNMENT_TEXT_SIZE, "the provider reports its status as %s", s->holder);
         else if (s->location == CLOUD_ASSIGNED_ELSEWHERE)
                 text_format(text, ASSIGNMENT_TEXT_SIZE, "the provider routes it to %s",
                             s->holder[0] ? s->holder : "another machine");
