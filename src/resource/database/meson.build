@@ -31,7 +31,7 @@ if pq.found()
                      'postgresql/storage/clone_destination.c', 'postgresql/storage/files.c',
                      'postgresql/storage/layout.c', 'postgresql/storage/preserve_data.c', 'postgresql/storage/unlogged_stash.c',
                      'postgresql/storage/unlogged_tables.c', 'postgresql/storage/wal.c', 'postgresql/storage/wal_archive.c'),
-    'dependencies': [child_blocking, data_ipc, pq.as_system()],
+    'dependencies': [child_blocking, data_ipc, libcrypto, pq.as_system()],
   }}
   # Preloaded into PostgreSQL, which has no sanitizer runtime. The project's other sanitizer options are then unused.
   plugins += {'haven-freebind': {

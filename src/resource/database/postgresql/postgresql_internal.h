@@ -13,6 +13,7 @@
 
 #include <libpq-fe.h>
 
+#define PG_ROLE_DIGEST_SIZE       16
 #define PG_VERSION_MIN            13
 #define PG_VERSION_FAILOVER_SLOTS 17 /* The first version that synchronizes logical slots. */
 #define PG_REPLICATION_USER       "haven_replica"
@@ -231,7 +232,9 @@ struct pg_engine {
         uint64_t position_saved_at, position_next;
         bool position_verified;
         bool post_promotion_done; /* The replication role, slots and checkpoint after a promotion are done. */
-        bool needs_restart;       /* The server must be stopped and started again. */
+        char role_digest[PG_ROLE_DIGEST_SIZE]; /* The replication role as haven last defined it. */
+        uint64_t role_check_due;
+        bool needs_restart;               /* The server must be stopped and started again. */
         char query_error[DATA_TEXT_SIZE]; /* Why the server cannot be queried. */
         uint64_t housekeeping_due, divergence_check_due, durability_check_due;
         uint64_t slots_due; /* Time at which the replication slots are next compared with the primary's. */

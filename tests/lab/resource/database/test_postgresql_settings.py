@@ -377,3 +377,23 @@ def test_check_handover_and_failover_of_a_server_that_listens_on_localhost(lab):
     assert "shared_bufers" in health.wait_problem(c, "data-config-invalid", node="beta", group=GROUP)["cause"]
     c.power_cut("alpha")
     wait_for(lambda: ask(c.address), WAIT, c.story)
+
+
+def test_an_unusable_key_is_reported_and_a_changed_role_is_repaired(group):
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    configure(beta, certificate(g, "current", "127.0.0.1"))
+    certificate(g, "renewed", "127.0.0.1")
+    key = os.path.join(g.place, "current.key")
+    good = read(key)
+    write(key, read(os.path.join(g.place, "renewed.key")))
+    warns(beta, "config", "does not belong to the certificate")
+    write(key, good)
+    os.chmod(key, 0o644)
+    warns(beta, "config", "mode 600")
+    os.chmod(key, 0o600)
+
+    alpha.ask("alter role haven_replica password 'of-another-cluster' valid until '2001-01-01'")
+    repaired = "select 1 from pg_authid where rolname = 'haven_replica' and rolvaliduntil = 'infinity'"
+    wait_for(lambda: alpha.ask(repaired), WAIT, alpha.story)
+    restart_replica(g, beta)

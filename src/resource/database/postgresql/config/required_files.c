@@ -1,4 +1,4 @@
-/* Finds files that the PostgreSQL configuration names and that this node lacks. PostgreSQL opens them only
+/* Finds files that the PostgreSQL configuration names and that are missing or unusable on this node. PostgreSQL opens them only
  * when it starts, so its own check of the configuration does not notice that they are missing. */
 #include "resource/database/postgresql/config/settings.h"
 
@@ -6,11 +6,54 @@
 #include "resource/database/error_text.h"
 
 #include <errno.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PROGRAM_TIMEOUT_MS 2000
 #define LIBDIR_PREFIX      "$libdir/"
+
+static int refuse_passphrase(char *buffer, int size, int writing, void *user)
+{
+        return -1;
+}
+
+/* Applies PostgreSQL's rules for the key file. A key that cannot be read might only need a passphrase. */
+static bool find_unusable_key(const struct data_context *d, char to[static DATA_TEXT_SIZE])
+{
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+        const char *certificate_path = pg_conf_value(conf, "ssl_cert_file", "server.crt");
+        const char *key_path = pg_conf_value(conf, "ssl_key_file", "server.key");
+        char inside[2][PG_PATH_SIZE];
+        struct stat st;
+
+        certificate_path =
+                certificate_path[0] == '/' ? certificate_path : pg_data_path(d, certificate_path, inside[0]);
+        key_path = key_path[0] == '/' ? key_path : pg_data_path(d, key_path, inside[1]);
+        BIO *certificate_file = BIO_new_file(certificate_path, "r"), *key_file = BIO_new_file(key_path, "r");
+        X509 *certificate =
+                certificate_file ? PEM_read_bio_X509(certificate_file, NULL, refuse_passphrase, NULL) : NULL;
+        EVP_PKEY *key = key_file ? PEM_read_bio_PrivateKey(key_file, NULL, refuse_passphrase, NULL) : NULL;
+
+        to[0] = '\0';
+        if (stat(key_path, &st) == 0 && st.st_mode & (st.st_uid == 0 ? 037 : 077))
+                text_format(to, DATA_TEXT_SIZE,
+                            "other users have access to the ssl_key_file %s; give it mode 600", key_path);
+        else if (certificate == NULL)
+                text_format(to, DATA_TEXT_SIZE, "the ssl_cert_file %s contains no certificate",
+                            certificate_path);
+        else if (key != NULL && X509_check_private_key(certificate, key) != 1)
+                text_format(to, DATA_TEXT_SIZE, "the ssl_key_file %s does not belong to the certificate %s",
+                            key_path, certificate_path);
+        EVP_PKEY_free(key);
+        X509_free(certificate);
+        BIO_free(key_file);
+        BIO_free(certificate_file);
+        ERR_clear_error(); /* libpq shares the error queue. */
+        return to[0] != '\0';
+}
 
 static bool find_missing_tls_file(const struct data_context *d, char to[static DATA_TEXT_SIZE])
 {
@@ -33,7 +76,7 @@ static bool find_missing_tls_file(const struct data_context *d, char to[static D
                         return true;
                 }
         }
-        return false;
+        return pg_conf_is_on(pg_conf_value(conf, "ssl", "off")) && find_unusable_key(d, to);
 }
 
 /* Returns PostgreSQL's library directory, or "" if it is unknown. Some distributions ship pg_config in a

@@ -190,7 +190,7 @@ static enum pg_compare_result test_streaming(struct data_context *d, PGconn *con
 /* Returns true if the primary's control file shows `timeline`. A newly promoted server records its timeline
  * there only at its first checkpoint. Before that, pg_rewind would conclude that there is nothing to
  * rewind. */
-static bool has_checkpointed_timeline(struct data_context *d, uint32_t timeline)
+static bool has_checkpointed_timeline(struct data_context *d, const char *name, uint32_t timeline)
 {
         char why[DATA_TEXT_SIZE];
         PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
@@ -201,6 +201,10 @@ static bool has_checkpointed_timeline(struct data_context *d, uint32_t timeline)
                 0, NULL, NULL);
         bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
 
+        if (conn == NULL)
+                data_set_status(d, "cannot open a connection to the new primary %s: %s", name, why);
+        else if (!written)
+                data_set_status(d, "waiting for the new primary %s to complete its first checkpoint", name);
         PQclear(r);
         PQfinish(conn);
         return written;
@@ -493,11 +497,8 @@ static enum pg_compare_result check_divergence(struct data_context *d)
                 if (d->desired.source == 0 &&
                     (comparison == PG_COMPARE_DIVERGED || comparison == PG_COMPARE_TIMELINE_CONFLICT ||
                      comparison == PG_COMPARE_WAL_REMOVED) &&
-                    !has_checkpointed_timeline(d, theirs)) {
-                        data_set_status(d, "waiting for the new primary %s to complete its first checkpoint",
-                                        name);
+                    !has_checkpointed_timeline(d, name, theirs))
                         comparison = PG_COMPARE_NOT_READY;
-                }
         }
         PQclear(r);
         PQfinish(conn);

@@ -14,6 +14,7 @@
 
 /* Commits begin to wait for a replica that is becoming synchronous only when it lags by less than this many
  * bytes. */
+#define ROLE_CHECK_INTERVAL_MS  20000
 #define SYNC_JOIN_LAG_MAX_BYTES (16 * 1024 * 1024)
 #define PROMOTION_WAIT_MS       900 /* Time to wait for a promotion within one loop iteration. */
 #define WAKEUP_INTERVAL_MS      20
@@ -214,7 +215,9 @@ static bool create_replication_role(struct data_context *d)
         bool done = false;
 
         if (literal != NULL && r != NULL) {
-                text_format(sql, sizeof(sql), "%s role " PG_REPLICATION_USER " login replication password %s",
+                text_format(sql, sizeof(sql),
+                            "%s role " PG_REPLICATION_USER
+                            " login replication connection limit -1 valid until 'infinity' password %s",
                             PQntuples(r) == 0 ? "create" : "alter", literal);
                 done = pg_execute(pg->conn, DATA_TIMEOUT_MS, sql);
                 PGresult *granted = pg_query(pg->conn, DATA_TIMEOUT_MS, grants, PG_SIMPLE_QUERY, NULL, NULL);
@@ -234,6 +237,36 @@ static bool create_replication_role(struct data_context *d)
         PQfreemem(literal);
         PQfreemem(verifier);
         return done;
+}
+
+/* Reads a digest of the attributes with which the replication role logs in. Returns false if the query fails. */
+static bool read_replication_role(struct data_context *d, char digest[static PG_ROLE_DIGEST_SIZE])
+{
+        PGresult *r = pg_query(
+                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
+                "select coalesce(max(hashtext(row(rolpassword, rolcanlogin, rolreplication, rolconnlimit, "
+                "rolvaliduntil)::text)), 0) from pg_authid where rolname = '" PG_REPLICATION_USER "'",
+                0, NULL, NULL);
+
+        if (r != NULL)
+                text_copy(digest, PG_ROLE_DIGEST_SIZE, pg_get_string(r, 0, 0));
+        PQclear(r);
+        return r != NULL;
+}
+
+/* Undoes changes to the role, as by a restore of another cluster's roles. An open replication connection would
+ * hide them until the replica's next start. */
+static void repair_replication_role(struct data_context *d)
+{
+        struct pg_engine *pg = pg_get_engine(d);
+        char digest[PG_ROLE_DIGEST_SIZE];
+
+        if (data_now_ms() < pg->role_check_due)
+                return;
+        pg->role_check_due = data_now_ms() + ROLE_CHECK_INTERVAL_MS;
+        if (read_replication_role(d, digest) && strcmp(digest, pg->role_digest) != 0 &&
+            create_replication_role(d))
+                (void)read_replication_role(d, pg->role_digest);
 }
 
 /* Formats a set of nodes as "beta", "beta and gamma" or "beta, gamma and delta". */
@@ -296,11 +329,14 @@ static void run_post_promotion_tasks(struct data_context *d)
         if (!pg->post_promotion_done && data_now_ms() >= pg->housekeeping_not_before) {
                 pg_slots_maintain(d);
                 pg->post_promotion_done = create_replication_role(d);
+                (void)read_replication_role(d, pg->role_digest);
                 pg_start_checkpoint(
                         d,
                         /* The checkpoint writes the new timeline to the control file, where pg_rewind on
                          * other nodes reads it. */
                         false);
+        } else if (pg->post_promotion_done) {
+                repair_replication_role(d);
         }
 }
 
