@@ -42,9 +42,9 @@ those events nor problems.
 
 # PROBLEMS
 
-An alert with *on = {problem, resolved}* reports when a problem appears in *haven health* and when it disappears. No other notification type
-reports the faults that readiness checks find, such as a wrong password for a fence device. The other types are independent of that list, so
-an alert with both *problem* and *down* can report one failure twice. *period*, *after* and *every* do not apply to problems.
+An alert with *on = {problem, resolved}* reports when any problem appears in *haven health* and when it disappears. With *down* as well, it
+can report one failure twice. An alert without *on* avoids that: it omits the problems that another type covers, such as an offline node,
+and those that are consequences of another problem. *period*, *after* and *every* do not apply to problems.
 
 The cluster sends one *problem* notification when the problem is confirmed, and another if it becomes more severe. A restart of havend or a
 change of leader does not repeat it. The text begins with the code and the severity, and ends with the remedy if it fits in 255 bytes. The
@@ -160,7 +160,7 @@ types.
 *on* = _LIST_
 	Notification types to send:
 
-	- *down*: a node, a service of a group, or a watched service has failed.
+	- *down*: a node, a service of a group, a real server, a virtual service or a watched service has failed.
 	- *up*: the node or service has recovered.
 	- *moved*: a group has moved to another node.
 	- *split*: haven has detected split brain, or has found that another machine uses one of its virtual IPs.
@@ -174,7 +174,7 @@ types.
 	- *problem*: a fault has lasted long enough to count as a problem in *haven health*; see *PROBLEMS*.
 	- *resolved*: that problem has cleared.
 
-	Default: all types except *problem* and *resolved*.
+	Default: all types, but only some problems. A list of all types except *problem* and *resolved* means the same.
 
 *for* = _LIST_
 	Restricts the alert to the listed watches, services (_WATCH_:_SERVICE_), groups and nodes. Default: all subjects.

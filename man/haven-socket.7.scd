@@ -156,7 +156,8 @@ never renamed and their meaning never changes. Clients should ignore members tha
   alerts: { waiting, text },
   refused: [{ reason, count, last_from }],
   health, problems_omitted,
-  problems:    [{ code, severity, object, group, node, since_us, cause, remedy }],
+  problems:    [{ code, severity, object, group, node, since_us, cause, remedy,
+                  caused_by: { code, object, group, node } }],
   unconfirmed: [{ code, severity, object, group, node, since_us, cause, remedy }] }
 ```
 

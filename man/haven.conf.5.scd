@@ -163,6 +163,11 @@ changed only while havend is stopped on all nodes.
 	Whether a *service*, *process*, *script* or *ocf* resource can bind to a virtual IP that is listed after it. With *yes*, haven enables
 	the sysctl ip_nonlocal_bind, for all programs, from the start of such a group until the address is added. Default: yes.
 
+*accept* = _LIST_
+	Warnings that are intended, and are therefore not reported. An entry is a code from _problems.md_, optionally followed by a space and a
+	shell pattern for the name of the object, as in *"service-file-differs /etc/nginx/\*"*. More severe problems are always reported.
+	Default: none.
+
 ## node
 
 Each machine has one *node* _NAME_ section; a cluster has at most 16 nodes. _NAME_ is the host name, with or without its domain, or the name
@@ -420,6 +425,10 @@ and until then no other node starts that unit or the resources after it.
 	With *yes*, a failback resumes the frozen unit instead of restarting it, although another node has served the group meanwhile. Do not
 	set this for a server that caches shared data, such as Redis or a DHCP server. Default: no.
 
+*test* = _COMMAND_
+	Tests the service's configuration on a standby node, every 20 seconds. The command must change nothing, and exit with status 0 within 15
+	seconds. Default: the usual test of a well-known program; see _problems.md_.
+
 *warm* = *yes*|*no*
 	With *yes*, a switchover can start the service on the new node before the service has stopped on the old node. Default: no.
 
@@ -461,6 +470,9 @@ A *process* _NAME_ section in a group manages a program that stays in the foregr
 
 *resumable* = *yes*|*no*
 	As for *service*. A resumable program does not receive *HAVEN_EPOCH*, because the value would be outdated. Default: no.
+
+*test* = _COMMAND_
+	As for *service*.
 
 *warm* = *yes*|*no*
 	As for *service*. Default: no.

@@ -39,6 +39,8 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 :  Queries BIRD or FRR
 |  haven-agent, haven-crm
 :  Read the metadata of an OCF agent; emulate Pacemaker's tools for agents
+|  haven-inspect
+:  Tests the configuration of services, and compares the node with the others
 |  haven-cloud
 :  Calls the API of a cloud provider
 |  haven-guard
@@ -302,6 +304,9 @@ _/var/lib/haven/detached_, _/run/haven/detached_
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
 	The number of starts of havend, the node's votes, and its copy of the cluster state.
+
+_/var/lib/haven/last.conf_
+	The last configuration that was in effect. havend starts with it if the configuration file is invalid.
 
 _/var/lib/haven/watch_
 	The current failures of monitored services, and the alerts that have not been delivered yet.

@@ -33,14 +33,42 @@ static void print_detail(const struct styled_output *p, const char *label, const
         fputc('\n', p->to);
 }
 
-static void print_problem(const struct styled_output *p, const struct problem *problem, int64_t now_us)
+/* Returns the index of the problem that explains problem `i`, or `i` itself. */
+static int find_cause(const struct view *v, int i)
+{
+        return v->problem[i].caused_by ? v->problem[i].caused_by - 1 : i;
+}
+
+/* A cause is listed at the place of its most severe consequence. */
+static bool is_first_with_its_cause(const struct view *v, int i)
+{
+        for (int k = 0; k < i; k++)
+                if (find_cause(v, k) == find_cause(v, i))
+                        return false;
+        return true;
+}
+
+static void print_consequences(const struct styled_output *p, const struct view *v, int cause)
+{
+        char place[PROBLEM_SUBJECT_SIZE], text[PROBLEM_SUBJECT_SIZE + PROBLEM_CODE_SIZE + 8];
+
+        for (const struct problem *c = v->problem; c < v->problem + v->problem_count; c++) {
+                if (c->caused_by != cause + 1)
+                        continue;
+                text_format(text, sizeof(text), "%s (%s)", problem_format_subject(c, place), c->code);
+                print_detail(p, strcmp(c->code, v->problem[cause].code) == 0 ? "also: " : "affects: ", text);
+        }
+}
+
+static void print_problem(const struct styled_output *p, const struct problem *problem,
+                          enum problem_severity severity, int64_t now_us)
 {
         char place[PROBLEM_SUBJECT_SIZE], age[AGE_TEXT_SIZE];
-        enum text_style tint = problem->severity == SEVERITY_SERVICE_DOWN ? STYLE_BAD : STYLE_WARN;
+        enum text_style tint = severity == SEVERITY_SERVICE_DOWN ? STYLE_BAD : STYLE_WARN;
 
         fputs("  ", p->to);
         print_cell(p, problem->confirmed ? tint : STYLE_NONE,
-                   problem->confirmed ? severity_labels[problem->severity] : "unconfirmed", LABEL_WIDTH);
+                   problem->confirmed ? severity_labels[severity] : "unconfirmed", LABEL_WIDTH);
         print_styled(p, STYLE_HEADING, problem_format_subject(problem, place));
         fprintf(p->to, ", for %s (",
                 view_format_age((now_us / 1000000 - problem->since_us / 1000000) * 1000000, age));
@@ -53,8 +81,12 @@ static void print_problem(const struct styled_output *p, const struct problem *p
 
 static void print_problem_list(const struct styled_output *p, const struct view *v, int count, int64_t now_us)
 {
-        for (int i = 0; i < count; i++)
-                print_problem(p, &v->problem[i], now_us);
+        for (int i = 0; i < count; i++) {
+                if (!is_first_with_its_cause(v, i))
+                        continue;
+                print_problem(p, &v->problem[find_cause(v, i)], v->problem[i].severity, now_us);
+                print_consequences(p, v, find_cause(v, i));
+        }
         if (count == v->problem_count && v->problems_omitted > 0)
                 fprintf(p->to, "  %d more not shown\n", v->problems_omitted);
 }
@@ -107,10 +139,13 @@ static void print_summary(const struct styled_output *p, const struct view *v)
         }
         if (count == v->problem_count)
                 count += v->problems_omitted;
+        for (int i = 0; i < v->problem_count; i++)
+                count -= v->problem[i].caused_by != 0;
+        const struct problem *first = &v->problem[find_cause(v, 0)];
         fprintf(p->to, " has %d problem%s: ", count, count == 1 ? "" : "s, the most severe");
-        text_print_sanitized(p->to, problem_format_subject(&v->problem[0], place));
+        text_print_sanitized(p->to, problem_format_subject(first, place));
         fputs(": ", p->to);
-        text_print_sanitized(p->to, v->problem[0].cause);
+        text_print_sanitized(p->to, first->cause);
         fputc('\n', p->to);
 }
 

@@ -1,4 +1,4 @@
-/* Prints the output of 'haven status': the problems, the cluster, and its nodes, groups, locks and monitored
+/* Prints the output of 'haven status': the problems, the groups, the nodes, the cluster, the locks and the monitored
  * services (watches). */
 #include "api/print.h"
 
@@ -156,31 +156,30 @@ static void print_arbiter(const struct styled_output *p, const struct view *v, b
                 fprintf(p->to, "; last response %s ago", view_format_age(v->arbiter_age_us, age));
 }
 
-static void print_cluster(const struct styled_output *p, const struct view *v)
+/* Unless `verbose` is set, prints only the quorum and what needs attention. */
+static void print_cluster(const struct styled_output *p, const struct view *v, bool verbose)
 {
-        bool weak = strcmp(v->strength, "strong") != 0;
+        bool weak = strcmp(v->strength, "strong") != 0, tolerant = v->votes > v->votes_needed && !v->stops[0];
 
         print_styled(p, STYLE_HEADING, v->cluster);
         fputs(", as seen by ", p->to);
         text_print_sanitized(p->to, v->self);
         fputs("\n", p->to);
 
-        print_label(p, "leader");
-        if (v->leader[0])
-                text_print_sanitized(p->to, v->leader);
-        else
-                print_styled(p, STYLE_BAD, "none");
-        fprintf(p->to, ", term %u\n", v->term);
+        if (verbose || !v->leader[0]) {
+                print_label(p, "leader");
+                print_styled(p, v->leader[0] ? STYLE_NONE : STYLE_BAD, v->leader[0] ? v->leader : "none");
+                fprintf(p->to, ", term %u\n", v->term);
+        }
 
         print_label(p, "quorum");
         print_styled(p, v->quorum_held ? STYLE_GOOD : STYLE_BAD, v->quorum_held ? "held" : "lost");
         print_arbiter(p, v, weak);
         fputc('\n', p->to);
 
-        if (v->survives[0]) {
+        if (v->survives[0] && (verbose || !tolerant)) {
                 print_label(p, "tolerance");
-                print_styled(p, v->votes > v->votes_needed && !v->stops[0] ? STYLE_NONE : STYLE_WARN,
-                             v->survives);
+                print_styled(p, tolerant ? STYLE_NONE : STYLE_WARN, v->survives);
                 /* Append `stops`, which names a group that one node failure would stop, unless the message
                  * already contains it. An empty `stops` is skipped too, because strstr() always finds the
                  * empty string. */
@@ -193,15 +192,16 @@ static void print_cluster(const struct styled_output *p, const struct view *v)
 
         /* A weak arbiter does not prevent split brain. Always warn about that, with a default text if havend
          * sent none. */
-        if (v->promise[0] || weak)
+        if (weak || (verbose && v->promise[0]))
                 print_row(p, weak ? "warning" : "guarantee", weak ? STYLE_WARN : STYLE_NONE,
                           v->promise[0] ? v->promise : VIEW_SPLIT_BRAIN_WARNING);
         if (v->timing_pending)
                 print_row(p, "timing", STYLE_WARN, v->timing);
         /* Earlier releases of havend do not report the timing values. */
-        if (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending))
+        if (verbose && (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending)))
                 print_timing(p, &v->speed);
-        if (v->gate[0]) /* Earlier releases of havend do not report the state of the eBPF lease filter. */
+        /* Earlier releases of havend do not report the state of the eBPF lease filter. */
+        if (v->gate[0] && (verbose || strcmp(v->gate, "in-force") != 0))
                 print_lease_filter_state(p, v);
         print_unavailable_features(p, v);
         if (v->maintenance) {
@@ -631,7 +631,7 @@ static void print_watches(const struct styled_output *p, const struct view *v, i
         }
 }
 
-void view_print_status(const struct view *v, bool colour, FILE *to)
+static void print_status(const struct view *v, bool verbose, bool colour, FILE *to)
 {
         const struct styled_output p = {to, colour};
         int width = NAME_COLUMN_WIDTH_MIN;
@@ -646,19 +646,29 @@ void view_print_status(const struct view *v, bool colour, FILE *to)
                 width = print_widen_column(width, v->watch[i].name);
 
         view_print_problems(&p, v);
-        print_cluster(&p, v);
-        fputc('\n', to);
-        print_heading(&p, "nodes");
-        for (int i = 0; i < v->node_count; i++)
-                print_node(&p, &v->node[i], width);
-        fputc('\n', to);
         print_heading(&p, "groups");
         for (int i = 0; i < v->group_count; i++)
                 print_group(&p, &v->group[i], width);
         if (v->group_count == 0)
                 fputs("  no group is configured\n", to);
+        fputc('\n', to);
+        print_heading(&p, "nodes");
+        for (int i = 0; i < v->node_count; i++)
+                print_node(&p, &v->node[i], width);
+        fputc('\n', to);
+        print_cluster(&p, v, verbose);
         print_locks(&p, v, width);
         print_watches(&p, v, width);
         if (v->refusal_count > 0)
                 print_rejected_packets(&p, v);
+}
+
+void view_print_status(const struct view *v, bool colour, FILE *to)
+{
+        print_status(v, false, colour, to);
+}
+
+void view_print_verbose_status(const struct view *v, bool colour, FILE *to)
+{
+        print_status(v, true, colour, to);
 }

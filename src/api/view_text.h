@@ -11,6 +11,8 @@
 
 /* Prints the overview of the cluster for 'haven status'. */
 void view_print_status(const struct view *v, bool colour, FILE *to);
+/* Also prints the leader, the timing and the other details that need no attention. */
+void view_print_verbose_status(const struct view *v, bool colour, FILE *to);
 /* Prints for each heartbeat link in which directions it works. */
 void view_print_links(const struct view *v, bool colour, FILE *to);
 /* Prints every health check of every group, with its state and the time in that state. */

@@ -309,6 +309,7 @@ void config_free(struct config *c)
         argv_free(c->arbiter.endpoint);
         argv_free(c->web.host);
         argv_free(c->gate_exclude);
+        argv_free(c->accept);
         for (size_t i = 0; c->node && i < c->node_count; i++) {
                 for (size_t k = 0; c->node[i].check && k < c->node[i].check_count; k++)
                         config_check_destroy(&c->node[i].check[k]);

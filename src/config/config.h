@@ -245,8 +245,8 @@ enum alert_event {
         ALERT_RESOLVED = 1U << 12,    /* A problem that was reported by ALERT_PROBLEM has ended. */
 };
 #define ALERT_EVENT_COUNT 13
-/* The events that an alert reports by default: all except ALERT_PROBLEM and ALERT_RESOLVED. Most problems
- * also cause one of the other events, and would be reported twice. */
+/* The events that an alert reports by default: all except ALERT_PROBLEM and ALERT_RESOLVED. An alert with
+ * exactly these events also reports the problems that none of them covers. */
 #define ALERT_DEFAULT_EVENTS (ALERT_PROBLEM - 1U)
 
 enum mail_tls { MAIL_TLS_TRY, MAIL_TLS_REQUIRE, MAIL_TLS_OFF };
@@ -366,6 +366,7 @@ struct config {
         struct ip multicast_group[2]; /* One for each address family in use. */
         int multicast_ttl;
         enum lease_gate_policy gate;
+        char **accept;         /* The warnings that are not reported, as "CODE" or "CODE NAME". */
         char **gate_exclude;   /* Patterns for the interfaces that do not get the eBPF filter. */
         bool no_nonlocal_bind; /* True if the file sets `nonlocal-bind = no`. */
         /* Extra delay before taking over a virtual IP from an unreachable node that might lack the eBPF

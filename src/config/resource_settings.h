@@ -76,12 +76,14 @@ struct config_realserver_resource {
 /* A systemd unit. */
 struct config_service_resource {
         char unit[128]; /* With ".service" appended if necessary. */
+        char **test;    /* The command that tests the configuration, or NULL for the default. */
         bool resumable; /* The frozen unit may be resumed although another node has served the group. */
 };
 
 /* A program that haven supervises. */
 struct config_process_resource {
         char **argv;          /* The program's absolute path and its arguments. */
+        char **test;          /* The command that tests the configuration, or NULL for the default. */
         char user[32];        /* Empty means root. */
         char directory[256];  /* The working directory. */
         char **environment;   /* NAME=VALUE strings. */

@@ -12,7 +12,7 @@ struct config_entry;
 struct config_tree;
 struct config_setting;
 
-#define RESOURCE_STRING_LISTS_MAX 2
+#define RESOURCE_STRING_LISTS_MAX 3
 #define RESOURCE_PATH_SIZE        320
 
 /* The offset of a member of struct config_resource, for a descriptor or a row of its settings table. */

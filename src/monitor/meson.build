@@ -1,3 +1,4 @@
 subdir('check')
 subdir('watch')
 subdir('alert')
+subdir('inspect')

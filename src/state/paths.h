@@ -9,6 +9,9 @@
 #define PATH_RUN_DEFAULT    "/run/haven"
 #define PATH_STATE_DEFAULT  "/var/lib/haven"
 
+/* In the state directory: the last configuration that was in effect. */
+#define PATH_LAST_CONFIG "last.conf"
+
 /* Files in the run directory. */
 #define PATH_LOCK_FILE       "havend.lock"
 #define PATH_SOCKET          "haven.sock"

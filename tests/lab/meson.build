@@ -60,6 +60,7 @@ lab_files = [
   'tools/web_operations', 'net/ready_links', 'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout',
   'resource/database/postgresql_slots', 'cluster/recovery',
   'resource/independent', 'tools/import_members', 'resource/mirror/mirror_quarantine',
+  'monitor/standby_faults',
   'tools/apply_mistakes', 'tools/edit', 'cluster/planned', 'cluster/growth', 'resource/database/planned_switchover', 'resource/director/planned_servers',
   'cluster/slow_disks', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_outages', 'net/cloud_storm', 'net/partial_network']
 lab_first = 100

@@ -1,4 +1,4 @@
-/* Transfers the newest problem report with a stop-and-wait protocol, in both directions at once. */
+/* Decides when this node's problems are sent again, and decodes those of the other nodes. */
 #include "base/problem/exchange.h"
 
 #include <assert.h>
@@ -6,54 +6,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FRAGMENT_SIZE_MAX 512
-/* An unacknowledged fragment of the problem report is repeated only in every fourth heartbeat. If the network
- * drops large packets, the smaller heartbeats in between thus still arrive. */
-#define RETRANSMIT_EVERY_N_HEARTBEATS 4
-#define REPORT_KEEPALIVE_INTERVAL     span_s(5)
-/* Interval at which this node sends the header of its problem report to a peer that has not responded yet.
- * Such a peer might run an earlier release that does not exchange reports. */
-#define ANNOUNCE_INTERVAL span_s(1)
 /* Minimum interval between two problem reports that list the same problems and differ only in the texts of
  * causes and remedies. */
 #define TEXT_UPDATE_INTERVAL span_s(5)
-/* A new problem report waits until all peers have received the previous one, but at most this long. */
-#define DELIVERY_TIMEOUT span_s(10)
 
-enum { FLAG_ACK_REQUESTED = 1 };
-
-/* A position in an encoded problem report: which version of the report, and how many bytes from its start.
- * The upper 32 bits of `version` are the sender's random instance number, and the lower 32 bits count its
- * reports. */
-struct report_position {
-        uint64_t version;
-        uint32_t bytes;
-};
-
-struct peer {
-        bool has_responded, ack_due;
-        struct report_position acked; /* how much of this node's report the peer has acknowledged */
-        struct report_position sent;  /* start of the report fragment that was last sent to the peer */
-        unsigned skipped;             /* heartbeats since the last fragment was sent */
-        instant written_at;
-
-        struct report_position received; /* how much of the peer's report has arrived */
-        uint8_t *incoming; /* Reassembly buffer for the peer's report; NULL once the report is complete. */
-        uint32_t incoming_size;
-        bool has_report;
-        uint64_t report_version;
-        struct problem_list report;
-        instant confirmed_at;
-};
+_Static_assert(PROBLEM_REPORT_BYTES_MAX <= TRANSFER_BYTES_MAX, "every problem report can be sent");
 
 struct problem_exchange {
-        uint64_t version;
+        struct transfer *transfer;
         bool published;
         instant published_at;
         struct problem_list report;
-        uint8_t *bytes;
-        size_t size;
-        struct peer peer[PROBLEM_PEERS_MAX];
+        struct {
+                bool is_valid;
+                struct problem_list report;
+        } peer[PROBLEM_PEERS_MAX];
 };
 
 struct problem_exchange *problem_exchange_new(uint32_t instance)
@@ -61,18 +28,17 @@ struct problem_exchange *problem_exchange_new(uint32_t instance)
         struct problem_exchange *x = calloc(1, sizeof(*x));
 
         if (x)
-                x->version = (uint64_t)instance << 32;
-        return x;
+                x->transfer = transfer_new(instance);
+        if (x && x->transfer)
+                return x;
+        free(x);
+        return NULL;
 }
 
 void problem_exchange_reset_peer(struct problem_exchange *x, int peer)
 {
-        assert(peer >= 0 && peer < PROBLEM_PEERS_MAX);
-        struct peer *p = &x->peer[peer];
-
-        free(p->incoming);
-        problem_list_free(&p->report);
-        *p = (struct peer){0};
+        transfer_reset_peer(x->transfer, peer);
+        problem_list_free(&x->peer[peer].report);
 }
 
 void problem_exchange_free(struct problem_exchange *x)
@@ -82,21 +48,8 @@ void problem_exchange_free(struct problem_exchange *x)
         for (int i = 0; i < PROBLEM_PEERS_MAX; i++)
                 problem_exchange_reset_peer(x, i);
         problem_list_free(&x->report);
-        free(x->bytes);
+        transfer_free(x->transfer);
         free(x);
-}
-
-static bool has_peer_acked_report(const struct problem_exchange *x, const struct peer *p)
-{
-        return p->acked.version == x->version && p->acked.bytes >= x->size;
-}
-
-static bool is_report_delivery_pending(const struct problem_exchange *x, instant now)
-{
-        for (int i = 0; i < PROBLEM_PEERS_MAX; i++)
-                if (x->peer[i].has_responded && !has_peer_acked_report(x, &x->peer[i]))
-                        return instant_before(now, instant_add(x->published_at, DELIVERY_TIMEOUT));
-        return false;
 }
 
 enum report_difference { REPORTS_EQUAL, TEXTS_DIFFER, PROBLEMS_DIFFER };
@@ -126,7 +79,7 @@ static bool should_send_new_report(const struct problem_exchange *x, const struc
         if (!x->published)
                 return true;
         enum report_difference difference = compare_reports(&x->report, report);
-        if (difference == REPORTS_EQUAL || is_report_delivery_pending(x, now))
+        if (difference == REPORTS_EQUAL || transfer_is_pending(x->transfer, now))
                 return false;
         return difference == PROBLEMS_DIFFER ||
                instant_reached(now, instant_add(x->published_at, TEXT_UPDATE_INTERVAL));
@@ -151,119 +104,35 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
                 return error;
         }
         problem_list_free(&x->report);
-        free(x->bytes);
         x->report = copy;
-        x->bytes = bytes;
-        x->size = size;
-        x->version++;
         x->published = true;
         x->published_at = now;
+        transfer_publish(x->transfer, bytes, size, now);
         return 0;
-}
-
-/* Returns whether the next heartbeat to the peer should carry the report fragment that begins at `offset`. If
- * so, records the fragment as sent. */
-static bool schedule_fragment(const struct problem_exchange *x, struct peer *p, uint32_t offset)
-{
-        if (!p->has_responded || has_peer_acked_report(x, p))
-                return false;
-        if (p->sent.version == x->version && p->sent.bytes == offset &&
-            ++p->skipped < RETRANSMIT_EVERY_N_HEARTBEATS)
-                return false;
-        p->sent = (struct report_position){x->version, offset};
-        p->skipped = 0;
-        return true;
 }
 
 bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct writer *w)
 {
-        struct peer *p = &x->peer[peer];
-        uint32_t offset = p->acked.version == x->version && p->acked.bytes < x->size ? p->acked.bytes : 0;
-
-        if (!x->published)
-                return false;
-        bool piece = schedule_fragment(x, p, offset);
-        if (!piece && !p->ack_due &&
-            instant_before(now, instant_add(p->written_at, p->has_responded ? REPORT_KEEPALIVE_INTERVAL
-                                                                            : ANNOUNCE_INTERVAL)))
-                return false;
-        writer_put_u8(w, piece || !p->has_responded ? FLAG_ACK_REQUESTED : 0);
-        writer_put_u64(w, x->version);
-        writer_put_u32(w, (uint32_t)x->size);
-        writer_put_u64(w, p->received.version);
-        writer_put_u32(w, p->received.bytes);
-        writer_put_u32(w, offset);
-        if (piece)
-                writer_put_bytes(w, x->bytes + offset,
-                                 x->size - offset < FRAGMENT_SIZE_MAX ? x->size - offset : FRAGMENT_SIZE_MAX);
-        p->ack_due = false;
-        p->written_at = now;
-        return true;
-}
-
-static bool begin_receiving_report(struct peer *p, uint64_t version, uint32_t size)
-{
-        uint8_t *incoming = malloc(size + 1);
-
-        if (!incoming)
-                return false;
-        free(p->incoming);
-        p->incoming = incoming;
-        p->incoming_size = size;
-        p->has_report &= version >> 32 == p->report_version >> 32;
-        p->received = (struct report_position){version, 0};
-        p->ack_due = true;
-        return true;
-}
-
-/* Appends a fragment to the peer's incoming problem report. Returns true if the report is now complete. */
-static bool receive_fragment(struct peer *p, uint32_t offset, struct reader *r)
-{
-        size_t n = reader_remaining(r);
-
-        if (!p->incoming || offset != p->received.bytes || n > p->incoming_size - offset)
-                return false;
-        if (n > 0)
-                memcpy(p->incoming + offset, reader_get_bytes(r, n), n);
-        p->received.bytes += (uint32_t)n;
-        if (p->received.bytes < p->incoming_size)
-                return false;
-        p->has_report = problem_list_decode(&p->report, p->incoming, p->incoming_size) == 0;
-        p->report_version = p->received.version;
-        free(p->incoming);
-        p->incoming = NULL;
-        return true;
+        return transfer_write(x->transfer, peer, now, w);
 }
 
 bool problem_exchange_read(struct problem_exchange *x, int peer, instant now, struct reader *r)
 {
-        struct peer *p = &x->peer[peer];
-        uint8_t flags = reader_get_u8(r);
-        uint64_t version = reader_get_u64(r);
-        uint32_t size = reader_get_u32(r);
-        struct report_position acked = {.version = reader_get_u64(r)};
+        size_t size;
 
-        acked.bytes = reader_get_u32(r);
-        uint32_t offset = reader_get_u32(r);
-        bool outdated = version >> 32 == p->received.version >> 32 && version < p->received.version;
-        if (r->failed || outdated || version == 0 || size > PROBLEM_REPORT_BYTES_MAX)
+        if (!transfer_read(x->transfer, peer, now, r))
                 return false;
-        if (version != p->received.version && !begin_receiving_report(p, version, size))
-                return false;
-        p->has_responded = true;
-        p->acked = acked;
-        p->ack_due |= flags & FLAG_ACK_REQUESTED;
-        bool completed = receive_fragment(p, offset, r);
-        if (p->has_report && p->report_version == version)
-                p->confirmed_at = now;
-        return completed;
+        const uint8_t *bytes = transfer_peer_report(x->transfer, peer, now, span_s(1), &size);
+        x->peer[peer].is_valid = bytes && problem_list_decode(&x->peer[peer].report, bytes, size) == 0;
+        return true;
 }
 
 const struct problem_list *problem_exchange_peer_report(const struct problem_exchange *x, int peer,
                                                         instant now, span max_age)
 {
-        const struct peer *p = &x->peer[peer];
+        size_t size;
 
-        return p->has_report && instant_before(now, instant_add(p->confirmed_at, max_age)) ? &p->report
-                                                                                           : NULL;
+        return x->peer[peer].is_valid && transfer_peer_report(x->transfer, peer, now, max_age, &size)
+                       ? &x->peer[peer].report
+                       : NULL;
 }

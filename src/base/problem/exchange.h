@@ -1,14 +1,10 @@
-/* Sends this node's problem report to the other nodes, and keeps their reports. Used by haven-core.
- *
- * A report is sent in pieces that are attached to heartbeats. Pieces may be lost, duplicated or reordered.
- * Nothing here affects safety, and nothing is stored on disk. docs/internals/protocol.md describes the
- * format. */
+/* Sends this node's problem report to the other nodes, and keeps their reports. Used by haven-core. */
 #pragma once
 
-#include "base/bytes.h"
 #include "base/problem/list.h"
+#include "base/problem/transfer.h"
 
-#define PROBLEM_PEERS_MAX 16
+#define PROBLEM_PEERS_MAX TRANSFER_PEERS_MAX
 
 struct problem_exchange;
 

@@ -32,6 +32,10 @@ int problem_list_merge(struct problem_list *cluster, const struct problem_list *
  * destroys the order that problem_list_merge() needs, so it must be called after the last merge. */
 void problem_list_sort_by_priority(struct problem_list *list);
 
+/* Sets `caused_by` in each problem that another one explains. A problem that explains others has no cause
+ * itself. Call this after problem_list_sort_by_priority(). Defined in cause.c. */
+void problem_list_link_causes(struct problem_list *list);
+
 /* Encodes a node's list of problems as docs/internals/protocol.md describes. The caller frees *ret_bytes.
  * Returns 0 or
  * -ENOMEM. */

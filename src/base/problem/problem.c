@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 
+#include <fnmatch.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -78,4 +79,17 @@ const char *problem_format_subject(const struct problem *p, char text[static PRO
         text_format(text, PROBLEM_SUBJECT_SIZE, "%s%s%s%s%s", p->object, group[0] ? " of group " : "", group,
                     node[0] ? link : "", node);
         return text;
+}
+
+bool problem_is_accepted(char *const *accepted, const char *code, const char *object)
+{
+        const char *name = strchr(object, ' ');
+        size_t n = strlen(code);
+
+        for (; accepted && *accepted; accepted++)
+                if (strncmp(*accepted, code, n) == 0 &&
+                    ((*accepted)[n] == '\0' ||
+                     ((*accepted)[n] == ' ' && fnmatch(*accepted + n + 1, name ? name + 1 : object, 0) == 0)))
+                        return true;
+        return false;
 }

@@ -45,6 +45,8 @@ struct problem {
         enum problem_severity severity;
         bool confirmed;
         bool disqualifies;
+        /* In the cluster's list: one more than the index of the problem that explains this one, or 0. */
+        int caused_by;
         int64_t since_us; /* when the condition was first observed, UTC in microseconds */
         char cause[PROBLEM_TEXT_SIZE];
         char remedy[PROBLEM_TEXT_SIZE];
@@ -63,7 +65,8 @@ struct problem_sink {
         /* Changes when all readiness checks (the periodic self-tests of what a failover needs) must be
          * repeated immediately. */
         uint32_t recheck_generation;
-        bool warnings_only; /* No service depends on the object, so its problems disqualify no node. */
+        char *const *accepted; /* The setting `accept`, or NULL. */
+        bool warnings_only;    /* No service depends on the object, so its problems disqualify no node. */
 };
 
 /* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice before the
@@ -73,6 +76,10 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
                               const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Sets the problem's advice to the operator, replacing the default remedy of its type. */
 void problem_set_remedy(struct problem *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Returns whether an entry of the NULL-terminated list `accepted` selects the problem. An entry is a code,
+ * optionally followed by a space and a pattern for the name of the object. */
+bool problem_is_accepted(char *const *accepted, const char *code, const char *object);
 
 /* Orders problems by group, object, node and code; 0 means that both are the same problem. */
 int problem_compare(const struct problem *a, const struct problem *b);

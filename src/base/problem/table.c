@@ -119,8 +119,11 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         return p;
 }
 
-static bool should_include_in_report(const struct entry *e)
+static bool should_include_in_report(const struct problem_sink *to, const struct entry *e)
 {
+        if (e->problem.severity == SEVERITY_WARNING &&
+            problem_is_accepted(to->accepted, e->problem.code, e->problem.object))
+                return false;
         return e->problem.confirmed || e->problem.severity > SEVERITY_WARNING || e->type->unknown;
 }
 
@@ -145,7 +148,7 @@ int problem_table_end_pass(const struct problem_sink *to, struct problem_list *r
                 }
                 e->raised = false;
                 t->entry[kept++] = e;
-                if (should_include_in_report(e) && problem_list_append(report, &e->problem) < 0)
+                if (should_include_in_report(to, e) && problem_list_append(report, &e->problem) < 0)
                         error = -ENOMEM;
         }
         t->count = kept;

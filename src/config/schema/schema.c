@@ -80,6 +80,9 @@ static const struct config_setting main_settings[] = {
         {"cluster", "nonlocal-bind", &value_type_inverted_bool, .offset = CONFIG_OFFSET(no_nonlocal_bind),
          .default_value = "", .original_default = "",
          .help = "whether a starting service may bind to a virtual IP that is added after it; default: yes"},
+        {"cluster", "accept", &value_type_string_list, .is_list = true, .offset = CONFIG_OFFSET(accept),
+         .max = 256, .default_value = "", .original_default = "",
+         .help = "warnings that are intended, and are not reported"},
 
         {"cluster", "multicast-group", &value_type_ips, .is_list = true,
          .offset = CONFIG_OFFSET(multicast_group), .count_offset = CONFIG_OFFSET(multicast_group_count),
@@ -293,7 +296,8 @@ static const struct config_setting later_words[] = {
         {"alert", "name", &value_type_name, .offset = ALERT_OFFSET(name), .max = NAME_SIZE,
          .default_value = "<its type>", .help = "unique name of the alert"},
         {"alert", "on", &value_type_events, .is_list = true, .offset = ALERT_OFFSET(on),
-         .choices = schema_alert_events, .default_value = "<all except problem and resolved>",
+         .choices = schema_alert_events,
+         .default_value = "<all, but only the problems that no other event covers>",
          .help = "events to report",
          .original_default =
                  "{down, up, moved, split, blocked, failing, flapping, fenced, quorum, acknowledged}"},

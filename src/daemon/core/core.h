@@ -87,6 +87,7 @@ struct core {
         struct monitoring *monitoring;
         struct event_collector *event_collector;
         struct problem_collector *problems;
+        struct inspector *inspector;
         struct failover_drill *drill;              /* the running `haven drill`, or NULL */
         struct cluster_shared_state adopted_state; /* the groups that the previous haven-core left running */
         bool has_adopted_state;                    /* true once `adopted_state` has been filled in */

@@ -182,8 +182,8 @@ static bool alert_matches_subject(const struct config_alert *a, const char *subj
         return a->subjects == NULL;
 }
 
-void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
-                                    const char *text, const char *id)
+static void notify(struct alert_queue *d, bool defaults, unsigned on, const char *kind, const char *subject,
+                   const char *text, const char *id)
 {
         char own[160];
 
@@ -193,7 +193,8 @@ void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const ch
                 /* Skip escalation alerts (setting `unacknowledged`), which fire only when nobody has
                  * acknowledged a failure for some time. Events about nodes and groups are not ongoing
                  * failures and cannot be acknowledged. */
-                if ((a->on & on) == 0 || !alert_matches_subject(a, subject) || a->unacknowledged.us > 0)
+                if ((defaults ? a->on != ALERT_DEFAULT_EVENTS : (a->on & on) == 0) ||
+                    !alert_matches_subject(a, subject) || a->unacknowledged.us > 0)
                         continue;
                 if (id != NULL)
                         snprintf(own, sizeof(own), "%s %s", a->name, id);
@@ -202,6 +203,18 @@ void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const ch
                                  (long long)instant_wall_clock_us(), ++d->counter);
                 alert_queue_add(d, i, on, kind, subject, text, own);
         }
+}
+
+void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
+                                    const char *text, const char *id)
+{
+        notify(d, false, on, kind, subject, text, id);
+}
+
+void alert_queue_notify_defaults(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
+                                 const char *text)
+{
+        notify(d, true, on, kind, subject, text, NULL);
 }
 
 /* --- Delivery --- */

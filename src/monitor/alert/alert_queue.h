@@ -62,6 +62,9 @@ void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *
  * unique ID is generated, so the notification is never treated as a duplicate. */
 void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
                                     const char *text, const char *id);
+/* Queues a notification for every alert that has the default events, although `on` is not among them. */
+void alert_queue_notify_defaults(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
+                                 const char *text);
 /* Tells the alert queue whether this node is the leader, a standby, or without a leader. The role determines
  * which notifications this node delivers. */
 void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role);

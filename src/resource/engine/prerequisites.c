@@ -104,9 +104,7 @@ static void get_systemd_unit_mount_point(const char *unit, char path[static PATH
         *path = '\0';
 }
 
-/* Returns true if the resource mounts or mirrors a directory that is known from the configuration, and writes
- * that directory to `path`. */
-static bool provides_directory(const struct config_resource *c, char path[static PATH_MAX])
+bool resource_provides_directory(const struct config_resource *c, char path[static PATH_MAX])
 {
         path[0] = '\0';
         if (c->kind == RESOURCE_MIRROR) {
@@ -172,7 +170,7 @@ static bool collect_provided_directories(struct prerequisites_probe *probe, cons
                         const struct config_resource *c = &config->group[g].resource[i];
                         if (g == own && c->kind == r->config.kind && strcmp(c->name, r->config.name) == 0)
                                 break;
-                        if (!provides_directory(c, path))
+                        if (!resource_provides_directory(c, path))
                                 probe->may_have_unknown_mounts |=
                                         (g == own || earlier[g]) && resource_type_of(c)->runs_user_program;
                         else if (!add_mount_point(probe, &count, path))

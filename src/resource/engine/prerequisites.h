@@ -7,6 +7,8 @@
 
 #include "resource/engine/resource_ops.h"
 
+#include <limits.h>
+
 enum prerequisite_type {
         PREREQUISITE_PROGRAM, /* An executable file; a script also needs its interpreter. */
         PREREQUISITE_USER,
@@ -48,6 +50,9 @@ void prerequisites_check_group(struct prerequisites **check, struct resource_con
  * The checks of groups are covered by prerequisites_check_group(). */
 void prerequisites_check_users(struct prerequisites **check, struct resource_context *world,
                                const struct problem_sink *to);
+/* Returns true if the resource mounts or mirrors a directory that is known from the configuration, and writes
+ * that directory to `path`. */
+bool resource_provides_directory(const struct config_resource *c, char path[static PATH_MAX]);
 /* Returns true if the last probe found all prerequisites. Returns false if `check` is NULL. */
 bool prerequisites_are_met(const struct prerequisites *check);
 /* Frees the check without waiting for a running probe. Accepts NULL. */

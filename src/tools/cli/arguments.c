@@ -1,6 +1,7 @@
 /* The table of all options of `haven`, the parser for a command's arguments, and the usage messages. */
 #include "tools/cli/cli.h"
 
+#include "base/text.h"
 #include <stdarg.h>
 #include <string.h>
 
@@ -13,6 +14,7 @@ static const struct {
         [OPTION_HELP] = {"help", 'h', NULL, "show this help"},
         [OPTION_JSON] = {"json", 0, NULL, "print the output as JSON"},
         [OPTION_LINKS] = {"links", 0, NULL, "show the state of each heartbeat link, in both directions"},
+        [OPTION_VERBOSE] = {"verbose", 'v', NULL, "also show the leader, the timing and the packet filter"},
         [OPTION_FOLLOW] = {"follow", 'f', NULL, "keep printing new events as they occur"},
         [OPTION_COUNT] = {"count", 'n', "NUMBER", "show the last NUMBER events (default 20, maximum 1000)"},
         [OPTION_PRINT] = {"print", 0, NULL, "print the complete configuration, including defaults"},
@@ -238,15 +240,45 @@ void cli_print_command_usage(const struct command *c, FILE *to)
         print_option(OPTION_HELP, to);
 }
 
+/* The last heading takes the commands that no other one names. */
+static const struct {
+        const char *title, *commands;
+} headings[] = {
+        {"Everyday commands", "status health events explain move standby online clear edit apply"},
+        {"Groups and nodes", "switchover stop start restart drill maintenance detach fence confirm-off"},
+        {"Monitoring and alerts", "watch checks ack silence disable enable report"},
+        {"Data and load balancers", "database mirror files lvs drain undrain"},
+        {"Scripts", "wait active run lock unlock"},
+        {"Configuration and setup", ""},
+};
+
+static size_t find_heading(const struct command *c)
+{
+        size_t i = 0;
+
+        while (i + 1 < ARRAY_SIZE(headings) && !text_has_word(headings[i].commands, c->name))
+                i++;
+        return i;
+}
+
+static void print_command_summary(const struct command *c, FILE *to)
+{
+        char left[96];
+
+        snprintf(left, sizeof(left), "%s %s", c->name, c->arguments);
+        bool fits = strlen(left) <= 37;
+        fprintf(to, "  %-*s%s", fits ? 38 : 0, left, fits ? "" : "\n");
+        fprintf(to, "%*s%s\n", fits ? 0 : 40, "", c->summary);
+}
+
 void cli_print_usage(FILE *to)
 {
-        fputs("usage: haven [-s SOCKET] COMMAND [ARGUMENT...]\n\n", to);
-        for (const struct command *c = cli_commands; c->name; c++) {
-                char left[96];
-                snprintf(left, sizeof(left), "%s %s", c->name, c->arguments);
-                bool fits = strlen(left) <= 37;
-                fprintf(to, "  %-*s%s", fits ? 38 : 0, left, fits ? "" : "\n");
-                fprintf(to, "%*s%s\n", fits ? 0 : 40, "", c->summary);
+        fputs("usage: haven [-s SOCKET] COMMAND [ARGUMENT...]\n", to);
+        for (size_t i = 0; i < ARRAY_SIZE(headings); i++) {
+                fprintf(to, "\n%s:\n", headings[i].title);
+                for (const struct command *c = cli_commands; c->name; c++)
+                        if (find_heading(c) == i)
+                                print_command_summary(c, to);
         }
         fputs("\n  -s, --socket SOCKET    control socket of havend (default: $HAVEN_SOCKET or " CLI_DEFAULT_SOCKET
               ")\n"

@@ -36,6 +36,7 @@ enum cli_option {
         OPTION_HELP,
         OPTION_JSON,
         OPTION_LINKS,
+        OPTION_VERBOSE,
         OPTION_FOLLOW,
         OPTION_COUNT,
         OPTION_PRINT,

@@ -12,10 +12,10 @@
 #define RUN_AND_LOCK_OPTIONS (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT_EXIT_CODE))
 
 const struct command cli_commands[] = {
-        {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
-         "Lists any problems first, each with its cause and remedy. Then shows the cluster leader, the\n"
-         "quorum, and each node with its heartbeat links. For each group, shows where the group runs and\n"
-         "when its state last changed.\n\n"
+        {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS) | BIT(OPTION_VERBOSE),
+         "show the state of the cluster",
+         "Lists any problems first, each with its cause and remedy. Then shows where each group runs,\n"
+         "the nodes with their heartbeat links, and the quorum.\n\n"
          "  haven status\n"
          "  haven status --links     the state of each link in both directions\n"
          "  haven status --json      for scripts; the JSON keys are stable\n",

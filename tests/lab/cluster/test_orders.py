@@ -55,7 +55,7 @@ def test_what_survives_counts_who_may_go_on(pair):
 
     def wait_survives(text, stops):
         c.wait_status(lambda s: s["quorum"]["survives"] == text and s["quorum"]["stops"] == stops, text)
-        wait_for(lambda: "\n  tolerance    %s\n" % text in c["alpha"].haven("status").stdout, 30, text)
+        wait_for(lambda: "\n  tolerance    %s\n" % text in c["alpha"].haven("status", "-v").stdout, 30, text)
 
     wait_survives("can tolerate 1 more node failure", "")
     c.haven("standby", "beta")

@@ -20,7 +20,7 @@ def late(c, name, seconds):
 
 def test_what_comes_late_makes_dead_longer(pair):
     c = pair(timing=AUTO)
-    said = c["alpha"].haven("status").stdout
+    said = c["alpha"].haven("status", "-v").stdout
     assert "  timing       heartbeat interval 100 ms, failure timeout " in said, said  # 500 ms, unless the machine has delayed them
     assert "the configured values" not in said
 
@@ -32,7 +32,7 @@ def test_what_comes_late_makes_dead_longer(pair):
     wait_for(lambda: all(any(e["kind"] == "timing" for e in n.events()) for n in c.running()), 10, "both tell of it")
     speed = speeds(c)["alpha"]
     assert speed["chosen"] and speed["late_us"] >= 100000 and "delay of" in speed["cause"], speed
-    assert " delay of " in c["beta"].haven("status").stdout
+    assert " delay of " in c["beta"].haven("status", "-v").stdout
 
     # and a file that names them is obeyed
     c.reconfigure(c.text.replace("profile = auto", "profile = default"))
@@ -40,7 +40,7 @@ def test_what_comes_late_makes_dead_longer(pair):
         node.haven("reload")
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
     assert not speeds(c)["beta"]["chosen"]
-    assert "heartbeat interval 100 ms, failure timeout 500 ms (as configured)" in c["beta"].haven("status").stdout
+    assert "heartbeat interval 100 ms, failure timeout 500 ms (as configured)" in c["beta"].haven("status", "-v").stdout
 
 
 def test_a_new_cluster_whose_file_names_no_times_finds_them(pair):
@@ -79,4 +79,4 @@ def test_a_cluster_that_was_founded_with_times_does_not_begin_by_itself(pair):
     for node in c.nodes.values():
         node.haven("reload")
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
-    assert "heartbeat interval 100 ms, failure timeout 500 ms (as configured)" in c["beta"].haven("status").stdout
+    assert "heartbeat interval 100 ms, failure timeout 500 ms (as configured)" in c["beta"].haven("status", "-v").stdout

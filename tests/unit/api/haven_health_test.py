@@ -66,7 +66,7 @@ def test_a_problem_is_printed_with_its_cause_remedy_and_age(serve, severity, hea
     done = haven("health", "--json", path=path)
     assert (done.returncode, json.loads(done.stdout)) == (status, listed)
     done = haven("status", path=path)
-    assert done.returncode == 0 and re.sub(r"2 h \d+ min", "2 h", done.stdout).startswith("problems\n" + lines + "\nshop, as seen by")
+    assert done.returncode == 0 and re.sub(r"2 h \d+ min", "2 h", done.stdout).startswith("problems\n" + lines + "\ngroups\n")
 
 
 def test_an_unknown_health_is_waited_for(serve):
@@ -78,7 +78,7 @@ def test_a_health_that_stays_unknown_is_3(serve):
     path = serve(state("unknown", unconfirmed=[problem("service-down", object="group web", node="")]))
     done = haven("health", "--timeout", "300ms", path=path)
     assert done.returncode == 3 and done.stdout.startswith("HAVEN UNKNOWN - ") and "\n  unconfirmed      group web, for" in done.stdout
-    assert haven("status", path=path).stdout.startswith("shop, as seen by")
+    assert haven("status", path=path).stdout.startswith("groups\n")
 
 
 def test_a_cause_cannot_become_performance_data_or_control_a_terminal(serve):

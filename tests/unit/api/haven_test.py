@@ -65,7 +65,7 @@ def test_done_is_0_with_a_daemon_and_3_without(daemon, words):
 
 @pytest.mark.parametrize("words", [
     [], ["nonsense"], ["-s"], ["--nonsense"], ["status", "extra"], ["status", "--nonsense"], ["status", "-x"],
-    ["status", "--json=yes"], ["status", "--json", "--links"], ["explain"], ["explain", "a", "b"],
+    ["status", "--json=yes"], ["status", "--json", "--links", "--verbose"], ["explain"], ["explain", "a", "b"],
     ["move"], ["move", "a", "b", "c"], ["standby"], ["standby", "b", "for"], ["standby", "b", "for", "2"],
     ["standby", "b", "until", "2h"], ["maintenance"], ["maintenance", "maybe"], ["maintenance", "off", "2h"],
     ["maintenance", "group", "web"], ["maintenance", "resource", "web", "on"], ["maintenance", "node", "b", "off", "2h"],

@@ -21,6 +21,7 @@ static const struct row {
         print_fn *print;
 } rows[] = {
         {"calm.status.txt", situation_calm, view_print_status},
+        {"calm.verbose.txt", situation_calm, view_print_verbose_status},
         {"night.status.txt", situation_night, view_print_status},
         {"links.status.txt", situation_links, view_print_status},
         {"copies.status.txt", situation_copies, view_print_status},

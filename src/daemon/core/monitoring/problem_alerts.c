@@ -16,6 +16,14 @@
 #define PROBLEM_CLEAR_DELAY span_s(5)
 #define WARNING_CLEAR_DELAY span_s(40)
 
+/* The problems that cause the events `down` and `up`. */
+#define SERVER_PROBLEMS "real-server-down virtual-service-down"
+/* An alert with the default events does not report these problems, because it reports another event for them,
+ * or because an operator has asked for that state. */
+#define COVERED_PROBLEMS                                                                                     \
+        SERVER_PROBLEMS                                                                                      \
+                " node-offline node-check-down node-detached no-quorum group-failed group-blocked group-check-down resource-failed failure-recorded watch-down watch-unknown maintenance"
+
 #define TITLE_SIZE (PROBLEM_CODE_SIZE + PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 32)
 
 static uint64_t problem_record_key(const struct problem *p)
@@ -83,28 +91,47 @@ static bool cause_includes_location(const struct problem *p)
                p->cause[n] == ' ' && strstr(p->cause, p->node);
 }
 
-/* Logs an event and raises an alert for a confirmed problem. Does nothing if the problem was already
- * announced with the same or a higher severity. */
-static void announce_problem(struct monitoring *w, const struct problem *p)
+/* Logs an event and raises alerts for a confirmed problem. `cause` is the problem that explains it, or NULL.
+ * Does nothing if the problem was already announced with the same or a higher severity.
+ *
+ * In the record, `confirmed` is cleared while the alerts with the default events have not reported the problem
+ * because it has a cause. They do so if it outlasts the cause. */
+static void announce_problem(struct monitoring *w, const struct problem *p, const struct problem *cause)
 {
         char place[PROBLEM_SUBJECT_SIZE], brief[TITLE_SIZE + PROBLEM_TEXT_SIZE];
         char full[sizeof(brief) + PROBLEM_TEXT_SIZE + 16];
-        struct problem known;
+        struct problem known = {0}, record = *p;
+        bool is_known = decode_problem_record(alert_state_get(w->alert_state, problem_record_key(p)), &known);
+        bool is_new = !is_known || known.severity < p->severity;
 
-        if (decode_problem_record(alert_state_get(w->alert_state, problem_record_key(p)), &known) &&
-            known.severity >= p->severity)
+        /* A warning does not tell anybody that the service is down. */
+        if (cause && cause->severity == SEVERITY_WARNING && p->severity == SEVERITY_SERVICE_DOWN)
+                cause = NULL;
+        if (!is_new && (known.confirmed || cause))
                 return;
-        if (write_problem_record(w, *p) < 0)
+        record.confirmed = known.confirmed || !cause;
+        if (write_problem_record(w, record) < 0)
                 /* Without a record, the problem would be announced again on every call. Skip it; the next
                  * attempt is in a second. */
                 return;
         bool named = cause_includes_location(p);
         text_format(brief, sizeof(brief), "%s (%s)%s%s: %s", p->code, problem_severity_name(p->severity),
                     named ? "" : ", ", named ? "" : problem_format_subject(p, place), p->cause);
-        text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
+        if (cause)
+                text_format(full, sizeof(full), "%s; caused by %s of %s", brief, cause->code,
+                            problem_format_subject(cause, place));
+        else
+                text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
+        const char *text = strlen(full) < NOTIFICATION_TEXT_SIZE ? full : brief;
+        if (!cause && !text_has_word(COVERED_PROBLEMS, p->code))
+                alert_queue_notify_defaults(w->alert_queue, ALERT_PROBLEM, "problem", get_problem_subject(p),
+                                            text);
+        if (!is_new)
+                return;
         log_problem_event(w, p, CODE_PROBLEM_CONFIRMED, full);
-        core_raise_alert(w->core, ALERT_PROBLEM, "problem", get_problem_subject(p),
-                         strlen(full) < NOTIFICATION_TEXT_SIZE ? full : brief);
+        core_raise_alert(w->core, ALERT_PROBLEM, "problem", get_problem_subject(p), text);
+        if (!is_known && text_has_word(SERVER_PROBLEMS, p->code))
+                core_raise_alert(w->core, ALERT_DOWN, "problem", get_problem_subject(p), text);
 }
 
 static void announce_problem_cleared(struct monitoring *w, const struct problem *p)
@@ -116,6 +143,11 @@ static void announce_problem_cleared(struct monitoring *w, const struct problem 
         text_format(text, sizeof(text), "%s has cleared for %s", p->code, problem_format_subject(p, place));
         log_problem_event(w, p, CODE_PROBLEM_CLEARED, text);
         core_raise_alert(w->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
+        if (text_has_word(SERVER_PROBLEMS, p->code))
+                core_raise_alert(w->core, ALERT_UP, "problem", get_problem_subject(p), text);
+        else if (p->confirmed && !text_has_word(COVERED_PROBLEMS, p->code))
+                alert_queue_notify_defaults(w->alert_queue, ALERT_RESOLVED, "problem", get_problem_subject(p),
+                                            text);
 }
 
 static bool is_offline(const struct core *core, const char *name, instant now)
@@ -183,8 +215,10 @@ void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role ro
          * and copy the entry. */
         for (size_t i = 0; role != ALERT_QUEUE_STANDBY && i < core_problems_get_list(w->core)->count; i++) {
                 const struct problem p = core_problems_get_list(w->core)->item[i];
+                const struct problem cause =
+                        core_problems_get_list(w->core)->item[p.caused_by ? (size_t)p.caused_by - 1 : i];
                 if (p.confirmed)
-                        announce_problem(w, &p);
+                        announce_problem(w, &p, p.caused_by ? &cause : NULL);
         }
         /* A node without a leader sees too little of the cluster to know that a problem has ended. */
         if (role == ALERT_QUEUE_LEADER)

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "daemon/core/group/maintenance.h"
+#include "daemon/core/problems/inspection.h"
 
 #include <string.h>
 
@@ -102,7 +103,13 @@ static void raise_node_offline(const struct core *core, int node, struct state_r
                 reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text;
         struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
                                           (int)strcspn(cause, ";"), cause);
-        if (reason->code == CODE_NODE_LEFT)
+        if (reason->code != CODE_NODE_LEFT && reason->code != CODE_FENCE_STARTED &&
+            reason->code != CODE_FENCE_FAILED && core_inspection_node_answers_ping(core, node))
+                problem_set_remedy(
+                        p,
+                        "%s answers a ping: start havend there, or open UDP port %u in the firewall of both nodes",
+                        to->node, core->config->port);
+        else if (reason->code == CODE_NODE_LEFT)
                 problem_set_remedy(p, "start havend on %s", to->node);
         else if (reason->code == CODE_FENCE_STARTED)
                 problem_set_remedy(

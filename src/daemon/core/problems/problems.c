@@ -9,6 +9,7 @@
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/verification.h"
+#include "daemon/core/problems/inspection.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -55,7 +56,7 @@ int core_problems_open(struct core *core)
         core->problems = p;
         p->table = problem_table_new();
         p->exchange = problem_exchange_new(randombytes_random());
-        return p->table && p->exchange ? 0 : -ENOMEM;
+        return p->table && p->exchange ? core_inspection_open(core) : -ENOMEM;
 }
 
 void core_problems_close(struct core *core)
@@ -65,6 +66,7 @@ void core_problems_close(struct core *core)
         if (!p)
                 return;
         core->problems = NULL;
+        core_inspection_close(core);
         problem_table_free(p->table);
         problem_exchange_free(p->exchange);
         problem_list_free(&p->own);
@@ -72,7 +74,7 @@ void core_problems_close(struct core *core)
         free(p);
 }
 
-static bool is_online_peer(const struct core *core, int node, instant now)
+bool core_is_online_peer(const struct core *core, int node, instant now)
 {
         char text[CLUSTER_TEXT_SIZE];
 
@@ -98,12 +100,14 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
         for (int i = 0; i < (int)core->config->node_count; i++) {
                 struct incarnation now = cluster_incarnation(core->cluster, (uint8_t)i),
                                    before = p->incarnation[i];
-                bool online = is_online_peer(core, i, to->now);
+                bool online = core_is_online_peer(core, i, to->now);
                 char object[PROBLEM_OBJECT_SIZE];
 
                 p->incarnation[i] = online ? now : (struct incarnation){0};
-                if (!online || (before.boot && (before.boot != now.boot || before.core != now.core)))
+                if (!online || (before.boot && (before.boot != now.boot || before.core != now.core))) {
                         problem_exchange_reset_peer(p->exchange, i);
+                        core_inspection_reset_peer(core, i);
+                }
                 if (!online || get_node_problem_report(core, i, to->now))
                         continue;
                 struct problem_sink about = *to;
@@ -129,6 +133,8 @@ static void run_problem_checks(struct core *core, const struct problem_sink *to)
         core_raise_fencing_problems(core, to);
         core_raise_monitoring_problems(core, to);
         core_raise_web_problems(core, to);
+        core_raise_inspection_problems(core, to);
+        core_raise_standby_check_problems(core, to);
 }
 
 static int merge_node_problem_reports(struct core *core, instant now)
@@ -143,6 +149,7 @@ static int merge_node_problem_reports(struct core *core, instant now)
                         error = problem_list_merge(&p->cluster, report, core->config->node[i].name);
         }
         problem_list_sort_by_priority(&p->cluster);
+        problem_list_link_causes(&p->cluster);
         return error;
 }
 
@@ -156,7 +163,8 @@ static void collect_problems(struct core *core)
                                         .node = core->config->node[core->self].name,
                                         .now = instant_now(),
                                         .wall_us = instant_wall_clock_us(),
-                                        .recheck_generation = p->recheck};
+                                        .recheck_generation = p->recheck,
+                                        .accepted = core->config->accept};
 
         /* Prevent recursion. A readiness probe can complete immediately and dispatch an event, and handling
          * that event would call this function again. */
@@ -232,8 +240,11 @@ void core_problems_view(struct core *core, struct view *v)
         text_copy(v->health, sizeof(v->health), overall_health_name(core->problems));
         v->problem_count = list->count < VIEW_PROBLEMS_MAX ? (int)list->count : VIEW_PROBLEMS_MAX;
         v->problems_omitted = (int)list->count - v->problem_count;
-        for (int i = 0; i < v->problem_count; i++)
+        for (int i = 0; i < v->problem_count; i++) {
                 v->problem[i] = list->item[i];
+                if (v->problem[i].caused_by > v->problem_count)
+                        v->problem[i].caused_by = 0;
+        }
 }
 
 bool core_problems_write_report(struct core *core, int node, struct writer *w)

@@ -30,6 +30,7 @@ void core_problems_view(struct core *core, struct view *v);
  * core_problems_write_report() returns false if there is nothing to send. */
 bool core_problems_write_report(struct core *core, int node, struct writer *w);
 void core_problems_read_report(struct core *core, int node, struct reader *r);
+bool core_is_online_peer(const struct core *core, int node, instant now);
 
 /* Each of these functions examines one area, and adds the problems that it finds to `to`
  * (base/problem/problem.h). All of them are called each time the problem list is rebuilt, with `to->node` set
@@ -43,3 +44,5 @@ void core_raise_failover_risk_problems(const struct core *core, const struct pro
 void core_raise_fencing_problems(struct core *core, const struct problem_sink *to);
 void core_raise_arbiter_problems(struct core *core, const struct problem_sink *to);
 void core_raise_link_problems(struct core *core, const struct problem_sink *to);
+void core_raise_inspection_problems(struct core *core, const struct problem_sink *to);
+void core_raise_standby_check_problems(struct core *core, const struct problem_sink *to);

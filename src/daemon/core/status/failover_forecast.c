@@ -366,6 +366,8 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
                         what = storage_health_untestable_parts(c, g, r);
                 else if (r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_OCF)
                         what = "any devices and files";
+                else if (r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS)
+                        what = r->warm ? NULL : "the start";
                 else if (!config_provider_can_test_access(config_as_address(r)->provider.type))
                         what = "the provider's write permission";
                 if (what)

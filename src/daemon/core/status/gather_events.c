@@ -24,6 +24,7 @@
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
 #include "daemon/core/control/database.h"
+#include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
 
 #include <errno.h>
@@ -49,6 +50,7 @@ enum {
         PIGGYBACK_DATABASE_REQUEST,
         PIGGYBACK_DATABASE_REPLY,
         PIGGYBACK_ADMIN, /* has no content; asks the receiver to open its port for haven-admin */
+        PIGGYBACK_DESCRIPTION,
         PIGGYBACK_TYPE_COUNT
 };
 
@@ -375,6 +377,8 @@ static bool write_piggyback(struct core *core, int type, int node, struct writer
                 return core_admin_take_listen_request(node);
         if (type == PIGGYBACK_PROBLEMS)
                 return core_problems_write_report(core, node, w);
+        if (type == PIGGYBACK_DESCRIPTION)
+                return core_inspection_write(core, node, w);
         return type == PIGGYBACK_DATABASE_REQUEST ? core_database_write_request(node, w)
                                                   : core_database_write_reply(core, node, w);
 }
@@ -420,6 +424,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
         case PIGGYBACK_PROBLEMS: core_problems_read_report(core, node, &r); break;
         case PIGGYBACK_DATABASE_REQUEST: core_database_read_request(node, &r); break;
         case PIGGYBACK_DATABASE_REPLY: core_database_read_reply(node, &r); break;
+        case PIGGYBACK_DESCRIPTION: core_inspection_read(core, node, &r); break;
         case PIGGYBACK_ADMIN: core_admin_open_port(core); break;
         default: break; /* Ignore a message type from a newer release of haven. */
         }

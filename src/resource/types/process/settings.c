@@ -22,6 +22,8 @@ static const struct config_setting settings_table[] = {
         {"process", "resumable", &value_type_optional_bool, .offset = RESOURCE_FIELD(process.resumable),
          .default_value = "no", .original_default = "",
          .help = "whether a failback may resume the frozen process instead of restarting it"},
+        {"process", "test", &value_type_command, .offset = RESOURCE_FIELD(process.test), .default_value = "",
+         .original_default = "", .help = "command that tests the configuration on a standby node"},
         PROGRAM_SETTINGS("process"),
         INDEPENDENCE_SETTINGS("process"),
 };
@@ -45,7 +47,8 @@ const struct resource_type resource_type_process = {
         .name = "process",
         .settings = settings_table,
         .setting_count = ARRAY_SIZE(settings_table),
-        .list_offsets = {RESOURCE_FIELD(process.argv), RESOURCE_FIELD(process.environment)},
+        .list_offsets = {RESOURCE_FIELD(process.argv), RESOURCE_FIELD(process.environment),
+                         RESOURCE_FIELD(process.test)},
         .same_instance = same_instance,
         .update = update,
         .freeze = FREEZE_BY_CGROUP,

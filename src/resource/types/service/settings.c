@@ -10,6 +10,8 @@ static const struct config_setting settings_table[] = {
         {"service", "resumable", &value_type_optional_bool, .offset = RESOURCE_FIELD(service.resumable),
          .default_value = "no", .original_default = "",
          .help = "whether a failback may resume the frozen unit instead of restarting it"},
+        {"service", "test", &value_type_command, .offset = RESOURCE_FIELD(service.test), .default_value = "",
+         .original_default = "", .help = "command that tests the configuration on a standby node"},
         PROGRAM_SETTINGS("service"),
         INDEPENDENCE_SETTINGS("service"),
 };
@@ -61,6 +63,7 @@ const struct resource_type resource_type_service = {
         .name = "service",
         .settings = settings_table,
         .setting_count = ARRAY_SIZE(settings_table),
+        .list_offsets = {RESOURCE_FIELD(service.test)},
         .parse_title = parse_title,
         .same_instance = same_instance,
         .update = update,

@@ -108,5 +108,7 @@ enum cli_status command_status(const struct command *command, const struct argum
         if (a->given[OPTION_JSON] && a->given[OPTION_LINKS])
                 return command_usage_error(
                         command, "--links cannot be combined with --json, which already includes the links");
-        return fetch_and_print_status(a, a->given[OPTION_LINKS] ? view_print_links : view_print_status);
+        return fetch_and_print_status(a, a->given[OPTION_LINKS]     ? view_print_links
+                                         : a->given[OPTION_VERBOSE] ? view_print_verbose_status
+                                                                    : view_print_status);
 }

@@ -11,13 +11,16 @@ const SEVERITIES = { "service-down": "Service down", "redundancy-lost": "Redunda
 const confirmed = (view) => view.problems ?? [];
 const unconfirmed = (view) => view.unconfirmed ?? [];
 
+const causes = (view) => confirmed(view).filter((p) => !p.caused_by);
+const isSame = (a, b) => ["code", "object", "group", "node"].every((key) => a[key] === b[key]);
+
 export const hasProblems = (view) => confirmed(view).length > 0;
 
 export function headline(view) {
     if (view.health === "ok")
         return "Healthy";
     if (hasProblems(view))
-        return many(confirmed(view).length + (unconfirmed(view).length ? 0 : view.problems_omitted), "problem");
+        return many(causes(view).length + (unconfirmed(view).length ? 0 : view.problems_omitted), "problem");
     const moving = view.groups.filter((g) => g.state === "starting" || g.state === "stopping");
     if (moving.length)
         return `${moving.map((g) => g.name).join(", ")} in transition`;
@@ -46,12 +49,26 @@ function detailsLink(p) {
 
 const drawTitle = (href, text) => href ? h("a", { href }, text) : h("b", {}, text);
 
-function drawProblem(p) {
-    return h("li", { "data-key": `${p.code} ${place(p)}`, class: `grave ${p.severity}` },
-        drawTitle(detailsLink(p), `${SEVERITIES[p.severity] ?? p.severity}: ${place(p)}`),
+/* Draws a problem with its consequences. `severity` is the highest among them. */
+function drawProblem(p, severity, consequences) {
+    return h("li", { "data-key": `${p.code} ${place(p)}`, class: `grave ${severity}` },
+        drawTitle(detailsLink(p), `${SEVERITIES[severity] ?? severity}: ${place(p)}`),
         h("small", {}, ` since ${clock(p.since_us)} · ${p.code}`),
         h("p", {}, sentence(p.cause)),
-        h("p", { class: "remedy" }, "Remedy: ", sentence(p.remedy)));
+        h("p", { class: "remedy" }, "Remedy: ", sentence(p.remedy)),
+        consequences.map((c) => h("p", { class: "consequence" }, c.code === p.code ? "Also: " : "Affects: ",
+            place(c), h("small", {}, ` · ${c.code}`))));
+}
+
+/* A cause is listed at the place of its most severe consequence. */
+function drawConfirmed(view) {
+    const families = new Map();
+
+    for (const p of confirmed(view)) {
+        const cause = p.caused_by && causes(view).find((c) => isSame(c, p.caused_by)) || p;
+        families.set(cause, [...families.get(cause) ?? [], p]);
+    }
+    return [...families].map(([cause, all]) => drawProblem(cause, all[0].severity, all.filter((p) => p !== cause)));
 }
 
 function drawNotice(key, href, title, text) {
@@ -71,7 +88,7 @@ function drawIntended(view) {
 }
 
 export function drawProblems(view) {
-    const items = [...confirmed(view).map(drawProblem), ...drawIntended(view),
+    const items = [...drawConfirmed(view), ...drawIntended(view),
                    ...unconfirmed(view).map((p) => drawNotice(`${p.code} ${place(p)}`, detailsLink(p), `Unconfirmed: ${place(p)}`, p.cause))];
 
     if (view.problems_omitted > 0)

@@ -184,6 +184,47 @@ static void test_the_place_says_how_the_node_relates_to_the_object(void **state)
         assert_string_equal(problem_format_subject(&ping, text), "ping-target 10.0.0.1 as seen by beta");
 }
 
+static void test_accept_selects_by_code_and_object(void **state)
+{
+        char *const accepted[] = {(char *)"minor", (char *)"file-differs /etc/ssl/*", NULL};
+
+        assert_true(problem_is_accepted(accepted, "minor", "node a"));
+        assert_true(problem_is_accepted(accepted, "file-differs", "file /etc/ssl/private/a.key"));
+        assert_false(problem_is_accepted(accepted, "file-differs", "file /etc/hosts"));
+        assert_false(problem_is_accepted(accepted, "min", "node a"));
+        assert_false(problem_is_accepted(NULL, "minor", "node a"));
+}
+
+static void test_accept_hides_only_warnings(void **state)
+{
+        to.accepted = (char *[]){(char *)"minor", (char *)"broken", NULL};
+        problem_raise(&to, &minor, "a");
+        problem_raise(&to, &broken, "b");
+        assert_int_equal(problem_table_end_pass(&to, &report), 0);
+        assert_int_equal(report.count, 1);
+        assert_string_equal(report.item[0].code, "broken");
+}
+
+static void test_consequences_are_linked_to_their_root_cause(void **state)
+{
+        struct problem items[] = {
+                {"group-not-running", "web", "group web", "", .confirmed = true},
+                {"group-not-running", "mail", "group mail", "", .confirmed = true},
+                {"group-blocked", "db", "group db", "", .confirmed = true},
+                {"unit-not-loadable", "web", "service x", "a", .confirmed = true, .disqualifies = true},
+                {"unit-not-loadable", "web", "service x", "b", .confirmed = true, .disqualifies = true},
+                {"resource-failed", "web", "service x", "b", .confirmed = true},
+                {"resource-failed", "web", "service x", "c", .confirmed = true},
+                {"port-in-use", "mail", "service y", "a", .disqualifies = true},
+        };
+        const int expected[] = {4, 0, 0, 0, 4, 4, 0, 0};
+
+        text_copy(items[6].cause, sizeof(items[6].cause), "another error");
+        problem_list_link_causes(&(struct problem_list){.count = ARRAY_SIZE(items), .item = items});
+        for (size_t i = 0; i < ARRAY_SIZE(items); i++)
+                assert_int_equal(items[i].caused_by, expected[i]);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -199,6 +240,9 @@ int main(void)
                 cmocka_unit_test_setup_teardown(test_a_slow_failure_needs_no_second_probe, set_up, tear_down),
                 cmocka_unit_test_setup_teardown(test_a_probe_is_not_late_within_its_usual_time, set_up,
                                                 tear_down),
+                cmocka_unit_test(test_accept_selects_by_code_and_object),
+                cmocka_unit_test_setup_teardown(test_accept_hides_only_warnings, set_up, tear_down),
+                cmocka_unit_test(test_consequences_are_linked_to_their_root_cause),
                 cmocka_unit_test(test_the_place_says_how_the_node_relates_to_the_object),
         };
 

@@ -1,0 +1,36 @@
+/* Runs haven-inspect (monitor/inspect/inspect.h), exchanges the resulting descriptions with the other nodes,
+ * and raises its findings as problems. */
+#pragma once
+
+#include "base/json.h"
+#include "base/problem/transfer.h"
+#include "daemon/core/core.h"
+
+/* Returns 0 or -ENOMEM. */
+int core_inspection_open(struct core *core);
+void core_inspection_close(struct core *core);
+/* Discards the description of a node that is offline or has restarted. */
+void core_inspection_reset_peer(struct core *core, int node);
+/* These functions write and read the descriptions that are attached to heartbeats. core_inspection_write()
+ * returns false if there is nothing to send. */
+bool core_inspection_write(struct core *core, int node, struct writer *w);
+void core_inspection_read(struct core *core, int node, struct reader *r);
+bool core_inspection_node_answers_ping(const struct core *core, int node);
+
+/* inspection_request.c */
+/* Returns the node on which the group is running, or -1. */
+int core_group_running_node(const struct core *core, int group, instant now);
+/* Returns whether this node might have to start the group. */
+bool core_is_standby_for(const struct core *core, int group);
+/* Returns the request for haven-inspect. `descriptions` has those of the other nodes. */
+json_t *core_build_inspection_request(const struct core *core, const struct transfer *descriptions,
+                                      bool named_by_hostname, instant now);
+
+/* standby_checks.c */
+/* The group's health checks that this node runs as a standby. */
+struct standby_checks {
+        uint64_t digest; /* of the configuration that they belong to */
+        size_t count;
+        uint32_t id[GROUPS_MAX * CHECKS_MAX];
+};
+struct standby_checks *core_standby_checks(const struct core *core);

@@ -1,0 +1,178 @@
+/* Runs some of a group's health checks on its standby nodes. Their results only raise problems.
+ *
+ * A check of the virtual IP shows whether other machines can reach the service, which the active node cannot
+ * see by itself. In a group that starts no program, a check of the local machine tests something that must
+ * already be running before a failover. */
+#include "base/text.h"
+#include "config/resource_type.h"
+#include "daemon/core/problems/inspection.h"
+#include "daemon/core/problems/problems.h"
+
+#define INTERVAL    span_s(10)
+#define TIMEOUT_MIN span_s(3)
+#define FALL        3
+/* Turns the ID of a group's check into that of its copy on a standby node. */
+#define STANDBY_ID_MASK 0x55555555U
+
+/* Manual: A health check of a virtual IP passes on the active node, but fails from a standby node. Severity:
+ * `warning`; `service-down` if the active node's firewall blocks a port of the group. */
+static const struct problem_type group_unreachable = {
+        .code = "group-unreachable",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 5,
+        .remedy =
+                "check the firewall and the routes of the active node; if the standby is not meant to reach the service, add group-unreachable to the cluster's 'accept' setting",
+};
+
+/* Manual: A group starts no program, and its check of a process or a local port fails on a standby node. */
+static const struct problem_type standby_check_down = {
+        .code = "standby-check-down",
+        .severity = SEVERITY_WARNING,
+        .remedy = "start the service on that node, because the group does not start it",
+};
+
+/* Returns the IP address that a network check connects to. The family is 0 if there is none. */
+static struct ip get_target(const struct config_check *check)
+{
+        const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : NULL;
+        char host[IP_TEXT_SIZE + 16];
+        struct ip ip = {0};
+        uint16_t port;
+
+        if (check->ip.family || !start)
+                return check->ip;
+        start += strlen("://");
+        size_t n = strcspn(start, "/?#");
+        bool bracketed = n > 2 && start[0] == '[' && start[n - 1] == ']';
+        text_format(host, sizeof(host), "%.*s", (int)(bracketed ? n - 2 : n), start + bracketed);
+        if (strcmp(host, "localhost") == 0 || strncmp(host, "localhost:", strlen("localhost:")) == 0)
+                text_copy(host, sizeof(host), "127.0.0.1");
+        return ip_parse_endpoint(host, &ip, &port) == 0 ? ip : (struct ip){0};
+}
+
+/* An address that a provider or a router delivers might not be reachable from the other nodes. */
+static bool is_plain_virtual_ip(const struct config_group *g, const struct ip *ip)
+{
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                if (r->kind == RESOURCE_ADDRESS && ip_equal(&r->address.ip, ip))
+                        return !r->address.provider.type && !r->address.bgp.daemon && !r->optional &&
+                               !r->stopped;
+        return false;
+}
+
+static bool starts_programs(const struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        bool found = g->notify || core->settings->group[group].with & ~(1ULL << group) ||
+                     (g->after && g->after[0]);
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                found |= g->resource[i].kind != RESOURCE_ADDRESS;
+        return found;
+}
+
+/* Returns the problem that a failure of the check on this node means, or NULL if the check does not run here. */
+static const struct problem_type *classify_check(const struct core *core, int group,
+                                                 const struct config_check *check, instant now)
+{
+        int owner = core_group_running_node(core, group, now);
+        struct ip target = get_target(check);
+
+        if (owner < 0 || !core_is_online_peer(core, owner, now) || !core_is_standby_for(core, group) ||
+            check->source.family)
+                return NULL;
+        if (target.family && is_plain_virtual_ip(&core->config->group[group], &target))
+                return &group_unreachable;
+        bool is_local = check->type == CHECK_PROCESS || (target.family && ip_is_loopback(&target));
+        return is_local && !starts_programs(core, group) ? &standby_check_down : NULL;
+}
+
+/* Returns whether another problem explains why this node cannot reach the group. Sets *ret_is_filtered if the
+ * firewall of the active node blocks one of the group's ports. */
+static bool is_explained(const struct core *core, const char *group, const char *owner, bool *ret_is_filtered)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+
+        *ret_is_filtered = false;
+        for (size_t i = 0; i < list->count; i++) {
+                const struct problem *p = &list->item[i];
+                if ((p->group[0] && strcmp(p->group, group) != 0) ||
+                    strcmp(p->code, group_unreachable.code) == 0)
+                        continue;
+                *ret_is_filtered |= strcmp(p->code, "port-filtered") == 0 && strcmp(p->node, owner) == 0;
+                if (p->severity == SEVERITY_SERVICE_DOWN || strncmp(p->code, "interface-", 10) == 0 ||
+                    text_has_word("link-down link-one-way gateway-unreachable address-off-subnet maintenance",
+                                  p->code))
+                        return true;
+        }
+        return false;
+}
+
+static void raise_failed_check(const struct core *core, const struct problem_sink *to, int group,
+                               const struct config_check *check, const struct problem_type *type,
+                               const char *text)
+{
+        const char *owner = core->config->node[core_group_running_node(core, group, to->now)].name;
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+        bool is_filtered;
+
+        text_format(object, sizeof(object), "check %s", check->name);
+        about.group = core->config->group[group].name;
+        about.object = object;
+        if (type == &standby_check_down) {
+                problem_raise(&about, type, "the check would fail after a failover to %s: %s", to->node,
+                              text);
+        } else if (!is_explained(core, about.group, owner, &is_filtered)) {
+                about.node = owner;
+                problem_raise(&about, type, "the check passes on %s, but fails from %s: %s", owner, to->node,
+                              text)
+                        ->severity = is_filtered ? SEVERITY_SERVICE_DOWN : SEVERITY_WARNING;
+        }
+}
+
+static bool contains(const uint32_t *ids, size_t count, uint32_t id)
+{
+        for (size_t i = 0; i < count; i++)
+                if (ids[i] == id)
+                        return true;
+        return false;
+}
+
+static void start_check(const struct core *core, uint32_t id, const struct config_check *check)
+{
+        struct config_check slow = *check;
+
+        slow.interval = slow.quick = span_max(check->interval, INTERVAL);
+        slow.timeout = span_max(check->timeout, TIMEOUT_MIN);
+        slow.fall = FALL;
+        slow.rise = 1;
+        /* If this fails, so does the same check on the active node, which logs it. */
+        (void)checker_start_check(core->checker, id, &slow);
+}
+
+void core_raise_standby_check_problems(struct core *core, const struct problem_sink *to)
+{
+        struct standby_checks *running = core_standby_checks(core), wanted = {.digest = core->config->digest};
+        char text[REASON_TEXT_SIZE];
+        struct check_result result;
+
+        for (int g = 0; core->checker && g < (int)core->config->group_count; g++)
+                for (size_t i = 0; i < core->config->group[g].check_count; i++) {
+                        const struct config_check *check = &core->config->group[g].check[i];
+                        const struct problem_type *type = classify_check(core, g, check, to->now);
+                        uint32_t id = check->id ^ STANDBY_ID_MASK;
+                        if (!type)
+                                continue;
+                        wanted.id[wanted.count++] = id;
+                        if (wanted.digest != running->digest || !contains(running->id, running->count, id))
+                                start_check(core, id, check);
+                        else if (checker_get_result(core->checker, id, &result, text) &&
+                                 result.state == CHECK_STATE_DOWN)
+                                raise_failed_check(core, to, g, check, type, text);
+                }
+        for (size_t i = 0; core->checker && i < running->count; i++)
+                if (!contains(wanted.id, wanted.count, running->id[i]))
+                        checker_stop_check(core->checker, running->id[i]);
+        *running = wanted;
+}

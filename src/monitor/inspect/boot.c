@@ -1,0 +1,123 @@
+/* Tests whether havend would start after a reboot, and keeps the copy of the configuration with which it
+ * starts if the file is invalid.
+ *
+ * The member `boot` of the request has the path of the file (`config`), the `digest` of the configuration in
+ * effect, whether the host name selected this node when havend started (`by_hostname`), and the ID of the `havend` process. Unless
+ * a change awaits confirmation, it also has the path of the configuration in effect (`running`) and that of
+ * the `copy`. */
+#include "monitor/inspect/inspect.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "config/config.h"
+#include "net/heartbeat/key.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ERROR_SIZE 512
+
+static void keep_first_error(void *user, const char *file, int line, const char *text)
+{
+        char *error = user;
+
+        if (!error[0])
+                text_format(error, ERROR_SIZE, "%s%s%.0d: %s", file, line > 0 ? ":" : "", line, text);
+}
+
+static bool has_node_option(const json_t *boot)
+{
+        char path[64], words[4096] = "";
+
+        text_format(path, sizeof(path), "/proc/%lld/cmdline", (long long)json_get_integer(boot, "havend"));
+        ssize_t n = file_read(path, words, sizeof(words) - 1);
+        for (const char *word = words; word < words + n; word += strlen(word) + 1)
+                if (strncmp(word, "-n", 2) == 0 || strncmp(word, "--node", 6) == 0)
+                        return true;
+        return false;
+}
+
+static void check_configuration(struct inspection *in, const json_t *boot, const char *object)
+{
+        char error[ERROR_SIZE] = "", reason[KEY_ERROR_SIZE], host[HOST_NAME_MAX + 1] = "", digest[24];
+        const char *path = json_get_string(boot, "config");
+        struct keyring keys = {0};
+        bool good;
+        struct config *c = config_load_lenient(path, keep_first_error, error, &good);
+
+        if (!c) {
+                inspect_report(in, "config-file-invalid", NULL, object, "%s", error);
+                return;
+        }
+        bool by_hostname = json_get_bool(boot, "by_hostname") && !has_node_option(boot) &&
+                           gethostname(host, sizeof(host) - 1) == 0;
+        int self = config_find_node_by_hostname(c, by_hostname ? host : in->self);
+        text_format(digest, sizeof(digest), "%llx", (unsigned long long)c->digest);
+        if (self < 0 || strcmp(c->node[self].name, in->self) != 0)
+                inspect_report(in, "havend-would-not-start", NULL, object,
+                               "%s %s does not select the node %s in %s",
+                               by_hostname ? "the host name" : "the name", by_hostname ? host : in->self,
+                               in->self, path);
+        else if (key_load(c->key_path, &keys, reason) < 0)
+                inspect_report(in, "havend-would-not-start", NULL, object, "%s", reason);
+        else if (!json_has_string(boot, "digest", digest))
+                inspect_report(
+                        in, "config-file-pending", NULL, object,
+                        "%s differs from the configuration in effect, and takes effect at the next start",
+                        path);
+        key_wipe(&keys);
+        config_free(c);
+}
+
+/* havend runs in the cgroup of its unit, or in one below it. */
+static void check_enabled(struct inspection *in, const json_t *boot, const char *object)
+{
+        char path[64], cgroups[4096] = "";
+
+        text_format(path, sizeof(path), "/proc/%lld/cgroup", (long long)json_get_integer(boot, "havend"));
+        if (file_read(path, cgroups, sizeof(cgroups) - 1) <= 0 || !strstr(cgroups, "/havend.service"))
+                return;
+        const char *state = unit_file_state("havend.service");
+        if (text_has_word("disabled masked enabled-runtime", state))
+                inspect_report(in, "havend-not-enabled", NULL, object,
+                               "havend.service is %s, so %s does not rejoin the cluster after a reboot",
+                               state, in->self);
+}
+
+/* Returns the contents of a file, or NULL. */
+static char *read_text(const char *path)
+{
+        struct stat st;
+        char *text = stat(path, &st) == 0 ? calloc(1, (size_t)st.st_size + 1) : NULL;
+
+        if (text && file_read(path, text, (size_t)st.st_size) != st.st_size) {
+                free(text);
+                return NULL;
+        }
+        return text;
+}
+
+/* haven-core reports a state directory that cannot be written. */
+static void update_copy(const json_t *boot)
+{
+        char *running = read_text(json_get_string(boot, "running"));
+        char *copy = read_text(json_get_string(boot, "copy"));
+
+        if (running && !(copy && strcmp(running, copy) == 0))
+                (void)file_replace(json_get_string(boot, "copy"), running, strlen(running), 0600);
+        free(running);
+        free(copy);
+}
+
+void inspect_boot(struct inspection *in)
+{
+        const json_t *boot = json_object_get(in->request, "boot");
+        char object[64];
+
+        text_format(object, sizeof(object), "node %s", in->self);
+        check_configuration(in, boot, object);
+        check_enabled(in, boot, object);
+        update_copy(boot);
+}

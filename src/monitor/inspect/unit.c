@@ -1,0 +1,353 @@
+/* Reads a unit's properties from systemd, and finds what would keep the unit from starting. haven-core itself
+ * reports a systemd that does not answer, and a unit that cannot be loaded. */
+#include "monitor/inspect/inspect.h"
+
+#include "base/child/run.h"
+#include "base/text.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <grp.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <systemd/sd-bus.h>
+#include <unistd.h>
+
+#define SYSTEMD_NAME    "org.freedesktop.systemd1"
+#define SYSTEMD_ANALYZE "/usr/bin/systemd-analyze"
+#define CONDITIONS_MAX  32
+
+#define SYMBOLS(X)                                                                                           \
+        X(sd_bus_open_system)                                                                                \
+        X(sd_bus_call_method) X(sd_bus_path_encode) X(sd_bus_message_peek_type) X(sd_bus_message_read_basic) \
+                X(sd_bus_message_enter_container) X(sd_bus_message_exit_container) X(sd_bus_message_unref)
+
+static struct {
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is the name that is declared. */
+#define X(name) typeof(name) *name;
+        SYMBOLS(X)
+#undef X
+} lib;
+
+/* libsystemd is loaded on demand, because haven also runs on machines without it. */
+static sd_bus *get_bus(void)
+{
+        static sd_bus *bus;
+        static bool tried;
+
+        if (tried)
+                return bus;
+        tried = true;
+        void *handle = dlopen("libsystemd.so.0", RTLD_LAZY | RTLD_LOCAL);
+        bool complete = handle;
+#define X(name) complete = complete && (lib.name = (typeof(lib.name))dlsym(handle, #name));
+        SYMBOLS(X)
+#undef X
+        if (!complete || lib.sd_bus_open_system(&bus) < 0)
+                bus = NULL;
+        return bus;
+}
+
+/* Converts the next value of the message, or returns NULL at the end of its container. Every container except
+ * a variant becomes an array, and a number becomes null. */
+/* NOLINTNEXTLINE(misc-no-recursion): D-Bus limits the depth. */
+static json_t *read_value(sd_bus_message *m)
+{
+        union {
+                const char *text;
+                int flag;
+                uint64_t number;
+        } value = {0};
+        const char *contents;
+        char type;
+
+        if (lib.sd_bus_message_peek_type(m, &type, &contents) <= 0)
+                return NULL;
+        if (strchr("arev", type)) {
+                if (lib.sd_bus_message_enter_container(m, type, contents) <= 0)
+                        return NULL;
+                json_t *result = type == 'v' ? read_value(m) : json_array();
+                for (json_t *item; type != 'v' && (item = read_value(m));)
+                        json_array_append_new(result, item);
+                lib.sd_bus_message_exit_container(m);
+                return result;
+        }
+        if (lib.sd_bus_message_read_basic(m, type, &value) <= 0)
+                return NULL;
+        json_t *result = type == 's'   ? json_string(value.text)
+                         : type == 'b' ? json_boolean(value.flag)
+                                       : NULL;
+        return result ? result : json_null();
+}
+
+/* Returns one property of a unit, or a list of pairs with all of them if `name` is NULL. */
+static json_t *query_unit(const char *unit, const char *name)
+{
+        sd_bus *bus = get_bus();
+        sd_bus_message *reply = NULL;
+        char *path = NULL;
+
+        if (!bus || lib.sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path) < 0)
+                return NULL;
+        int error = lib.sd_bus_call_method(bus, SYSTEMD_NAME, path, "org.freedesktop.DBus.Properties",
+                                           name ? "Get" : "GetAll", NULL, &reply, name ? "ss" : "s",
+                                           name ? SYSTEMD_NAME ".Unit" : "", name);
+        json_t *value = error < 0 ? NULL : read_value(reply);
+        lib.sd_bus_message_unref(reply);
+        free(path);
+        return value;
+}
+
+static const char *query_state(const char *unit, const char *name, char text[static 32])
+{
+        json_t *value = query_unit(unit, name);
+
+        text_copy(text, 32, json_is_string(value) ? json_string_value(value) : "");
+        json_decref(value);
+        return text;
+}
+
+const char *unit_file_state(const char *name)
+{
+        static char text[32];
+
+        return query_state(name, "UnitFileState", text);
+}
+
+static const char *string_at(const json_t *array, size_t i)
+{
+        const char *text = json_string_value(json_array_get(array, i));
+
+        return text ? text : "";
+}
+
+/* --- The command and its environment --- */
+
+static void add_variable(json_t *environment, const char *assignment)
+{
+        const char *value = strchr(assignment, '=');
+        char name[128];
+
+        if (!value)
+                return;
+        text_format(name, sizeof(name), "%.*s", (int)(value - assignment), assignment);
+        size_t n = strcspn(++value, "\r\n");
+        bool quoted = n >= 2 && strchr("\"'", value[0]) && value[n - 1] == value[0];
+        json_object_set_new(environment, name, json_stringn(value + quoted, quoted ? n - 2 : n));
+}
+
+static void read_environment_file(json_t *environment, const char *path)
+{
+        FILE *f = fopen(path, "re");
+        char line[4096];
+
+        while (f && fgets(line, sizeof(line), f)) {
+                const char *start = line + strspn(line, " \t");
+                if (!strchr("#;", *start))
+                        add_variable(environment, start);
+        }
+        if (f)
+                fclose(f);
+}
+
+/* Expands variables as systemd does: a word "$NAME" becomes the words of the value, and "${NAME}" is replaced
+ * within a word. */
+static void append_expanded(json_t *argv, const char *word, const json_t *environment)
+{
+        char text[4096], name[128], *rest;
+        size_t used = 0;
+
+        if (word[0] == '$' && word[1] != '{') {
+                text_copy(text, sizeof(text), json_get_string(environment, word + 1));
+                for (char *each = strtok_r(text, " \t", &rest); each; each = strtok_r(NULL, " \t", &rest))
+                        json_array_append_new(argv, json_string(each));
+                return;
+        }
+        for (const char *start, *end; (start = strstr(word, "${")) && (end = strchr(start, '}'));
+             word = end + 1) {
+                text_format(name, sizeof(name), "%.*s", (int)(end - start - 2), start + 2);
+                used += text_format(text + used, sizeof(text) - used, "%.*s%s", (int)(start - word), word,
+                                    json_get_string(environment, name));
+        }
+        text_copy(text + used, sizeof(text) - used, word);
+        json_array_append_new(argv, json_string(text));
+}
+
+static void load_unit(struct program *p, const char *name)
+{
+        json_t *pairs = query_unit(name, NULL);
+
+        p->unit = json_object();
+        for (size_t i = 0; i < json_array_size(pairs); i++)
+                json_object_set(p->unit, string_at(json_array_get(pairs, i), 0),
+                                json_array_get(json_array_get(pairs, i), 1));
+        json_decref(pairs);
+        if (!json_has_string(p->unit, "LoadState", "loaded")) {
+                json_decref(p->unit);
+                p->unit = NULL;
+        } else if (json_get_string(p->unit, "ControlGroup")[0]) {
+                text_format(p->cgroup, sizeof(p->cgroup), "/sys/fs/cgroup%s",
+                            json_get_string(p->unit, "ControlGroup"));
+        }
+}
+
+void program_load(struct program *p)
+{
+        const char *unit = json_get_string(p->settings, "unit");
+
+        p->object = json_get_string(p->settings, "object");
+        p->argv = json_array();
+        p->environment = json_object();
+        text_copy(p->cgroup, sizeof(p->cgroup), json_get_string(p->settings, "cgroup"));
+        if (unit[0])
+                load_unit(p, unit);
+        const json_t *variables = p->unit ? json_object_get(p->unit, "Environment")
+                                          : json_object_get(p->settings, "environment");
+        for (size_t i = 0; i < json_array_size(variables); i++)
+                add_variable(p->environment, string_at(variables, i));
+        const json_t *files = json_object_get(p->unit, "EnvironmentFiles");
+        for (size_t i = 0; i < json_array_size(files); i++)
+                read_environment_file(p->environment, string_at(json_array_get(files, i), 0));
+        const json_t *words = json_array_get(json_array_get(json_object_get(p->unit, "ExecStart"), 0), 1);
+        for (size_t i = 0; i < json_array_size(words); i++)
+                append_expanded(p->argv, string_at(words, i), p->environment);
+        json_array_extend(p->argv, json_object_get(p->settings, "argv"));
+}
+
+void program_free(struct program *p)
+{
+        json_decref(p->unit);
+        json_decref(p->argv);
+        json_decref(p->environment);
+}
+
+/* --- Obstacles to a start --- */
+
+/* Returns whether something that runs before the unit's program might create files. */
+static bool has_preparation(const struct program *p)
+{
+        static const char *const lists[] = {"ExecStartPre", "RuntimeDirectory", "StateDirectory",
+                                            "CacheDirectory", "LogsDirectory"};
+        static const char *const dependencies[] = {"Requires", "Wants", "BindsTo"};
+        bool found = json_get_bool(p->settings, "after_program");
+
+        for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+                found |= json_array_size(json_object_get(p->unit, lists[i])) > 0;
+        for (size_t i = 0; i < ARRAY_SIZE(dependencies); i++) {
+                const json_t *units = json_object_get(p->unit, dependencies[i]);
+                for (size_t k = 0; k < json_array_size(units); k++) {
+                        const char *name = string_at(units, k), *type = strrchr(name, '.');
+                        found |= type && text_has_word(".service .mount .automount", type) &&
+                                 !text_has_word("-.mount tmp.mount systemd-tmpfiles-setup.service", name);
+                }
+        }
+        return found;
+}
+
+/* Returns whether the path is now as it will be when the unit starts. */
+static bool is_settled(const struct inspection *in, const struct program *p, const char *path)
+{
+        struct stat st;
+
+        if (path[0] != '/' || inspect_is_provided(in, path) || strncmp(path, "/dev/", 5) == 0 ||
+            (json_get_bool(p->settings, "after_mount") && lstat(path, &st) == 0 && S_ISLNK(st.st_mode)))
+                return false;
+        return strncmp(path, "/etc/", 5) == 0 || strncmp(path, "/usr/", 5) == 0 || !has_preparation(p);
+}
+
+static void require_path(struct inspection *in, const struct program *p, const char *setting,
+                         const char *path)
+{
+        if (is_settled(in, p, path) && access(path, F_OK) == -1 && errno == ENOENT)
+                inspect_report(in, "unit-cannot-start", p, NULL,
+                               "%s does not exist, but the unit names it in %s=", path, setting);
+}
+
+static void check_paths(struct inspection *in, const struct program *p)
+{
+        const json_t *files = json_object_get(p->unit, "EnvironmentFiles");
+        const json_t *writable = json_object_get(p->unit, "ReadWritePaths");
+        const json_t *first = json_array_get(json_object_get(p->unit, "ExecStartPre"), 0);
+
+        for (size_t i = 0; i < json_array_size(files); i++) {
+                const json_t *file = json_array_get(files, i);
+                if (!json_is_true(json_array_get(file, 1)) && !strpbrk(string_at(file, 0), "*?["))
+                        require_path(in, p, "EnvironmentFile", string_at(file, 0));
+        }
+        if (json_get_string(p->unit, "RootDirectory")[0] || json_get_string(p->unit, "RootImage")[0] ||
+            json_array_size(json_object_get(p->unit, "BindPaths")) ||
+            json_array_size(json_object_get(p->unit, "BindReadOnlyPaths")))
+                return;
+        /* An optional path has a prefix, and therefore does not begin with a slash. */
+        require_path(in, p, "WorkingDirectory", json_get_string(p->unit, "WorkingDirectory"));
+        for (size_t i = 0; i < json_array_size(writable); i++)
+                require_path(in, p, "ReadWritePaths", string_at(writable, i));
+        if (!json_is_true(json_array_get(first, 2)))
+                require_path(in, p, "ExecStartPre", string_at(first, 0));
+        const char *group = json_get_string(p->unit, "Group");
+        if (group[strspn(group, "0123456789")] && !json_get_bool(p->unit, "DynamicUser") && !getgrnam(group))
+                inspect_report(in, "unit-cannot-start", p, NULL,
+                               "the group %s does not exist, but the unit names it in Group=", group);
+}
+
+static void check_dependencies(struct inspection *in, const struct program *p, const char *setting)
+{
+        const json_t *units = json_object_get(p->unit, setting);
+        char state[32];
+
+        for (size_t i = 0; i < json_array_size(units); i++) {
+                const char *name = string_at(units, i);
+                if (text_has_word("sysinit.target system.slice -.mount", name) ||
+                    !query_state(name, "LoadState", state)[0])
+                        continue;
+                if (strcmp(state, "loaded") != 0)
+                        inspect_report(in, "unit-cannot-start", p, NULL,
+                                       "the unit names %s in %s=, whose load state is '%s'", name, setting,
+                                       state);
+        }
+}
+
+/* Lets systemd-analyze evaluate the conditions or assertions. It exists from systemd 243 on. */
+static void check_conditions(struct inspection *in, const struct program *p, const char *property)
+{
+        const json_t *list = json_object_get(p->unit, property);
+        char words[CONDITIONS_MAX][512], output[2048];
+        char *argv[CONDITIONS_MAX + 3] = {(char *)SYSTEMD_ANALYZE, (char *)"condition"};
+        size_t count = 0;
+
+        for (size_t i = 0; i < json_array_size(list) && count < CONDITIONS_MAX; i++) {
+                const json_t *c = json_array_get(list, i);
+                bool triggers = json_is_true(json_array_get(c, 1));
+                const char *value = string_at(c, 3);
+                if (value[0] == '/' && !is_settled(in, p, value)) {
+                        if (triggers) /* One triggering condition suffices, so the result is unknown. */
+                                return;
+                        continue;
+                }
+                text_format(words[count], sizeof(words[count]), "%s=%s%s%s", string_at(c, 0),
+                            triggers ? "|" : "", json_is_true(json_array_get(c, 2)) ? "!" : "", value);
+                argv[2 + count] = words[count];
+                count++;
+        }
+        if (count == 0 || child_run_tool(argv, span_s(5), output, sizeof(output)) != 1)
+                return;
+        for (size_t i = 0; i < count; i++) {
+                char failed[sizeof(words[i]) + 8];
+                text_format(failed, sizeof(failed), "%s failed", words[i]);
+                if (strstr(output, failed))
+                        inspect_report(in, "unit-cannot-start", p, NULL, "the unit's %s is not met",
+                                       words[i]);
+        }
+}
+
+void inspect_unit(struct inspection *in, const struct program *p)
+{
+        if (!p->unit)
+                return;
+        check_dependencies(in, p, "Requires");
+        check_dependencies(in, p, "Requisite");
+        check_dependencies(in, p, "BindsTo");
+        check_paths(in, p);
+        check_conditions(in, p, "Conditions");
+        check_conditions(in, p, "Asserts");
+}
