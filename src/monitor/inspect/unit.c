@@ -17,10 +17,17 @@
 #define SYSTEMD_ANALYZE "/usr/bin/systemd-analyze"
 #define CONDITIONS_MAX  32
 
-#define SYMBOLS(X)                                                                                           \
-        X(sd_bus_open_system)                                                                                \
-        X(sd_bus_call_method) X(sd_bus_path_encode) X(sd_bus_message_peek_type) X(sd_bus_message_read_basic) \
-                X(sd_bus_message_enter_container) X(sd_bus_message_exit_container) X(sd_bus_message_unref)
+/* clang-format off */
+#define SYMBOLS(X) \
+        X(sd_bus_open_system) \
+        X(sd_bus_call_method) \
+        X(sd_bus_path_encode) \
+        X(sd_bus_message_peek_type) \
+        X(sd_bus_message_read_basic) \
+        X(sd_bus_message_enter_container) \
+        X(sd_bus_message_exit_container) \
+        X(sd_bus_message_unref)
+/* clang-format on */
 
 static struct {
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is the name that is declared. */

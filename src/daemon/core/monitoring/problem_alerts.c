@@ -20,9 +20,9 @@
 #define SERVER_PROBLEMS "real-server-down virtual-service-down"
 /* An alert with the default events does not report these problems, because it reports another event for them,
  * or because an operator has asked for that state. */
-#define COVERED_PROBLEMS                                                                                     \
-        SERVER_PROBLEMS                                                                                      \
-                " node-offline node-check-down node-detached no-quorum group-failed group-blocked group-check-down resource-failed failure-recorded watch-down watch-unknown maintenance"
+static const char covered_problems[] =
+        "real-server-down virtual-service-down node-offline node-check-down node-detached no-quorum group-failed "
+        "group-blocked group-check-down resource-failed failure-recorded watch-down watch-unknown maintenance";
 
 #define TITLE_SIZE (PROBLEM_CODE_SIZE + PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 32)
 
@@ -123,7 +123,7 @@ static void announce_problem(struct monitoring *w, const struct problem *p, cons
         else
                 text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
         const char *text = strlen(full) < NOTIFICATION_TEXT_SIZE ? full : brief;
-        if (!cause && !text_has_word(COVERED_PROBLEMS, p->code))
+        if (!cause && !text_has_word(covered_problems, p->code))
                 alert_queue_notify_defaults(w->alert_queue, ALERT_PROBLEM, "problem", get_problem_subject(p),
                                             text);
         if (!is_new)
@@ -145,7 +145,7 @@ static void announce_problem_cleared(struct monitoring *w, const struct problem 
         core_raise_alert(w->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
         if (text_has_word(SERVER_PROBLEMS, p->code))
                 core_raise_alert(w->core, ALERT_UP, "problem", get_problem_subject(p), text);
-        else if (p->confirmed && !text_has_word(COVERED_PROBLEMS, p->code))
+        else if (p->confirmed && !text_has_word(covered_problems, p->code))
                 alert_queue_notify_defaults(w->alert_queue, ALERT_RESOLVED, "problem", get_problem_subject(p),
                                             text);
 }
