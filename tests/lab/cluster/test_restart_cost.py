@@ -49,7 +49,7 @@ def test_a_slow_restart_raises_the_failure_timeout(lab, cluster):
     owner = c[c.owner()]
     for node in c.running():
         assert "failure timeout 3 s (auto-tuned); the timeout is not shorter because group web cannot be frozen and takes " \
-            in node.haven("status").stdout
+            in node.haven("status", "-v").stdout
     assert "restarts the group: it has freeze-timeout = 0s" in owner.haven("explain", "web").stdout
     pause(lab, [owner.machine], lasts(1.2))
     c.wait_well()
@@ -119,8 +119,8 @@ def test_a_node_without_cgroups_is_reported(lab, cluster):
     c.haven("move", "web", "alpha")
     c.wait_group("web", "alpha")
     wait_freezing(c, False)
-    assert "restarts the group: process app on alpha: cgroup version 2 is not mounted" in c["alpha"].haven("status").stdout
-    assert "restarts the group: alpha cannot freeze one of its resources" in c["beta"].haven("status").stdout
+    assert "restarts the group: process app on alpha: cgroup version 2 is not mounted" in c["alpha"].haven("status", "-v").stdout
+    assert "restarts the group: alpha cannot freeze one of its resources" in c["beta"].haven("status", "-v").stdout
     wait_limit(c, 2)
     wait_healthy(c)
 
