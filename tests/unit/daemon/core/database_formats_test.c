@@ -4,6 +4,7 @@
 #include "../../cluster/sample.h"
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
+#include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
@@ -82,6 +83,15 @@ void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         fail();
 }
+bool core_inspection_write(struct core *core, int node, struct writer *w)
+{
+        return false;
+}
+
+void core_inspection_read(struct core *core, int node, struct reader *r)
+{
+}
+
 bool core_problems_write_report(struct core *of, int node, struct writer *w)
 {
         return false;
