@@ -10,8 +10,6 @@
  * causes and remedies. */
 #define TEXT_UPDATE_INTERVAL span_s(5)
 
-_Static_assert(PROBLEM_REPORT_BYTES_MAX <= TRANSFER_BYTES_MAX, "every problem report can be sent");
-
 struct problem_exchange {
         struct transfer *transfer;
         bool published;

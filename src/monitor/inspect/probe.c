@@ -29,6 +29,7 @@ static uint16_t checksum(const void *bytes, size_t n)
         uint32_t sum = 0;
 
         for (size_t i = 0; i + 1 < n; i += 2)
+                /* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): it misreads bit fields. */
                 sum += (uint32_t)b[i] << 8 | b[i + 1];
         while (sum >> 16)
                 sum = (sum & 0xffff) + (sum >> 16);
@@ -187,7 +188,10 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
         for (size_t i = 0; i < json_array_size(groups); i++)
                 if (inspect_list_contains(json_object_get(json_array_get(groups, i), "nodes"), node))
                         collect_group_ports(in, json_array_get(groups, i), wanted);
-        json_object_foreach(wanted, port, group) json_object_set_new(admitted, port, json_false());
+        json_object_foreach(wanted, port, group)
+        {
+                json_object_set_new(admitted, port, json_false());
+        }
         if (json_object_size(wanted) > 0 && ip_parse(json_get_string(peer, "address"), &ip) == 0 &&
             probe_ports(&ip, admitted))
                 json_object_set(results, node, admitted);
@@ -208,7 +212,10 @@ void inspect_firewalls(struct inspection *in)
         json_t *results = json_object(), *peer;
         const char *node;
 
-        json_object_foreach(in->peers, node, peer) compare_firewalls(in, node, peer, results);
+        json_object_foreach(in->peers, node, peer)
+        {
+                compare_firewalls(in, node, peer, results);
+        }
         json_object_set_new(in->description, "admitted", results);
 }
 

@@ -83,12 +83,12 @@ void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         fail();
 }
-bool core_inspection_write(struct core *core, int node, struct writer *w)
+bool core_inspection_write(struct core *of, int node, struct writer *w)
 {
         return false;
 }
 
-void core_inspection_read(struct core *core, int node, struct reader *r)
+void core_inspection_read(struct core *of, int node, struct reader *r)
 {
 }
 
