@@ -472,7 +472,7 @@ A *process* _NAME_ section in a group manages a program that stays in the foregr
 	As for *service*. A resumable program does not receive *HAVEN_EPOCH*, because the value would be outdated. Default: no.
 
 *test* = _COMMAND_
-	As for *service*.
+	As for *service*. Default: the usual test of a well-known program.
 
 *warm* = *yes*|*no*
 	As for *service*. Default: no.
