@@ -65,7 +65,7 @@ def test_done_is_0_with_a_daemon_and_3_without(daemon, words):
 
 @pytest.mark.parametrize("words", [
     [], ["nonsense"], ["-s"], ["--nonsense"], ["status", "extra"], ["status", "--nonsense"], ["status", "-x"],
-    ["status", "--json=yes"], ["status", "--json", "--links", "--verbose"], ["explain"], ["explain", "a", "b"],
+    ["status", "--json=yes"], ["status", "--json", "--links"], ["explain"], ["explain", "a", "b"],
     ["move"], ["move", "a", "b", "c"], ["standby"], ["standby", "b", "for"], ["standby", "b", "for", "2"],
     ["standby", "b", "until", "2h"], ["maintenance"], ["maintenance", "maybe"], ["maintenance", "off", "2h"],
     ["maintenance", "group", "web"], ["maintenance", "resource", "web", "on"], ["maintenance", "node", "b", "off", "2h"],
@@ -388,7 +388,7 @@ def test_bash_completes_commands_options_groups_and_nodes(daemon):
     assert complete(daemon, "maintenance", "g") == ["group"]
     assert complete(daemon, "maintenance", "node", "") == complete(daemon, "online", "")
     assert complete(daemon, "maintenance", "resource", "web", "nginx", "") == ["on", "off"]
-    assert complete(daemon, "status", "--") == ["--help", "--json", "--links"]
+    assert complete(daemon, "status", "--") == ["--help", "--json", "--links", "--verbose"]
     assert complete(daemon, "status", "--json", "--l") == ["--links"]
     assert complete("/nonexistent", "-s", str(daemon), "stop", "w") == ["web"]
     assert complete("/nonexistent", "stop", "w") == []
