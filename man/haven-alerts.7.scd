@@ -174,7 +174,7 @@ types.
 	- *problem*: a fault has lasted long enough to count as a problem in *haven health*; see *PROBLEMS*.
 	- *resolved*: that problem has cleared.
 
-	Default: all types, but only some problems. A list of all types except *problem* and *resolved* means the same.
+	Default: all types, without the problems that another type covers. A list of all types except *problem* and *resolved* means the same.
 
 *for* = _LIST_
 	Restricts the alert to the listed watches, services (_WATCH_:_SERVICE_), groups and nodes. Default: all subjects.

@@ -35,7 +35,7 @@ struct inspector {
         struct child *child;
         int request_fd, reply_fd;
         bool named_by_hostname;
-        uint32_t situation; /* digest of the cluster's state as haven-inspect was last told */
+        uint32_t situation; /* digest of the groups' owners and the online nodes; a change causes a run */
         instant repeat_at;
         span clock_offset[NODES_MAX];
         struct standby_checks standby_checks;
