@@ -1,5 +1,3 @@
-# libsystemd is not linked. systemd_bus.c loads it when the first service is configured.
-systemd_headers = systemd.partial_dependency(compile_args: true, includes: true)
 driver_table_source = files('driver_table.c')
 resource_lib = static_library(
   'resource', driver_table_source, resource_driver_sources, 'engine.c', 'nonlocal_bind.c', 'prerequisites.c', 'prerequisites_probe.c',

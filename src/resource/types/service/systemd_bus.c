@@ -7,7 +7,6 @@
 #include "base/instant.h"
 
 #include <assert.h>
-#include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -15,70 +14,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PRIVATE_SOCKET      "unix:path=/run/systemd/private"
-#define SYSTEMD_RUNTIME_DIR "/run/systemd/system" /* Exists if systemd is running; see sd_booted(3). */
 #define NAME_OWNER_CHANGED_MATCH                                                                             \
         "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"                      \
         "member='NameOwnerChanged',arg0='" SYSTEMD_BUS_NAME "'"
 #define RECONNECT_DELAY span_s(1)
-
-static int load_libsystemd(struct libsystemd *lib)
-{
-        if (lib->handle)
-                return 0;
-        void *handle = dlopen("libsystemd.so.0", RTLD_LAZY | RTLD_LOCAL);
-        if (!handle)
-                return -ENOENT;
-#define X(name)                                                                                              \
-        lib->name = (typeof(lib->name))dlsym(handle, #name);                                                 \
-        if (!lib->name) {                                                                                    \
-                dlclose(handle);                                                                             \
-                return -ENOSYS;                                                                              \
-        }
-        LIBSYSTEMD_SYMBOLS(X)
-#undef X
-        lib->handle = handle;
-        return 0;
-}
-
-static int open_bus_at_address(struct systemd_bus *b, const char *address, bool brokered)
-{
-        sd_bus *bus = NULL;
-        int r = b->lib.sd_bus_new(&bus);
-
-        if (r < 0)
-                return r;
-        r = b->lib.sd_bus_set_address(bus, address);
-        if (r >= 0)
-                r = b->lib.sd_bus_set_bus_client(bus, brokered);
-        if (r >= 0)
-                r = b->lib.sd_bus_start(bus);
-        if (r < 0) {
-                b->lib.sd_bus_close_unref(bus);
-                return r;
-        }
-        b->bus = bus;
-        return 0;
-}
-
-bool systemd_bus_is_available(void)
-{
-        return secure_getenv("HAVEN_SYSTEMD_BUS") || access(SYSTEMD_RUNTIME_DIR, F_OK) == 0;
-}
-
-static int open_bus(struct systemd_bus *b)
-{
-        const char *address = secure_getenv("HAVEN_SYSTEMD_BUS");
-        int r;
-
-        if (address)
-                return open_bus_at_address(b, address, !strstr(address, "systemd/private"));
-        r = b->lib.sd_bus_open_system(&b->bus);
-        if (r >= 0)
-                return 0;
-        b->bus = NULL;
-        return open_bus_at_address(b, PRIVATE_SOCKET, false) == 0 ? 0 : r;
-}
 
 static void disconnect_bus(struct systemd_bus *b, int error)
 {
@@ -252,15 +191,15 @@ static int add_signal_matches(struct systemd_bus *b)
 
 int systemd_bus_connect(struct systemd_bus *b)
 {
-        int r = load_libsystemd(&b->lib);
+        int r = libsystemd_load(&b->lib);
 
         if (r < 0) {
                 snprintf(b->last_error, sizeof(b->last_error), "cannot load libsystemd.so.0: %s",
                          strerror(-r));
                 return r;
         }
-        r = open_bus(b);
-        if (r < 0 && !systemd_bus_is_available()) {
+        r = libsystemd_open_bus(&b->lib, &b->bus);
+        if (r < 0 && !libsystemd_has_manager()) {
                 snprintf(b->last_error, sizeof(b->last_error), "systemd is not running on this machine");
                 return -ENXIO;
         }

@@ -8,9 +8,7 @@
  * compares signals with the configured name. It takes the primary name and the object path from systemd's
  * reply to a state query.
  *
- * The interface is described in org.freedesktop.systemd1(5). The environment variable HAVEN_SYSTEMD_BUS
- * selects another address instead of the system bus. If there is no system bus, systemd's private socket is
- * tried, which needs no broker. */
+ * The interface is described in org.freedesktop.systemd1(5). */
 #pragma once
 
 #include <stdbool.h>

@@ -2,7 +2,7 @@
  * other code uses systemd_bus.h. */
 #pragma once
 
-#include "resource/types/service/libsystemd.h"
+#include "base/system/libsystemd.h"
 #include "resource/types/service/systemd_bus.h"
 
 #define SYSTEMD_BUS_NAME     "org.freedesktop.systemd1"
@@ -50,8 +50,6 @@ struct systemd_unit {
         char name[]; /* The name in the configuration. */
 };
 
-/* Returns true if systemd is running or a bus address is configured. */
-bool systemd_bus_is_available(void);
 /* Opens the D-Bus connection to systemd, which must not be open yet. Returns 0, or a negative errno with the
  * reason in `last_error`. */
 int systemd_bus_connect(struct systemd_bus *b);

@@ -97,7 +97,7 @@ static enum systemd_error classify_error(const char *name)
          * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are
          * temporary, unless this machine does not run systemd at all. */
         if (is_in_list(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
-                return systemd_bus_is_available() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
+                return libsystemd_has_manager() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
         return is_in_list(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
 }
 

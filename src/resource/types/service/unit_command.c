@@ -1,8 +1,8 @@
 /* Extracts a unit's command from its D-Bus properties; see org.freedesktop.systemd1(5). */
 #include "resource/types/service/unit_command.h"
 
+#include "base/system/libsystemd.h"
 #include "base/text.h"
-#include "resource/types/service/libsystemd.h"
 
 #include <string.h>
 

@@ -1,8 +1,12 @@
-/* The functions of libsystemd.so.0 that haven uses. resource/types/service/systemd_bus.c loads them with
- * dlopen() when they are first needed. */
+/* The functions of libsystemd.so.0 that haven uses. They are loaded on demand, because haven also runs on
+ * machines without systemd. */
 #pragma once
 
+#include <stdbool.h>
 #include <systemd/sd-bus.h>
+
+/* The environment variable that selects another address instead of the system bus. */
+#define SYSTEMD_BUS_VARIABLE "HAVEN_SYSTEMD_BUS"
 
 #define LIBSYSTEMD_SYMBOLS(X)                                                                                \
         X(sd_bus_new)                                                                                        \
@@ -17,8 +21,13 @@
         X(sd_bus_process)                                                                                    \
         X(sd_bus_add_match_async)                                                                            \
         X(sd_bus_match_signal_async)                                                                         \
+        X(sd_bus_path_encode)                                                                                \
+        X(sd_bus_call_method)                                                                                \
         X(sd_bus_call_method_async)                                                                          \
         X(sd_bus_message_read)                                                                               \
+        X(sd_bus_message_read_basic)                                                                         \
+        X(sd_bus_message_peek_type)                                                                          \
+        X(sd_bus_message_unref)                                                                              \
         X(sd_bus_message_skip)                                                                               \
         X(sd_bus_message_enter_container)                                                                    \
         X(sd_bus_message_exit_container)                                                                     \
@@ -33,3 +42,11 @@ struct libsystemd {
         LIBSYSTEMD_SYMBOLS(X)
 #undef X
 };
+
+/* Loads the library, unless `lib` already has it. Returns 0 or a negative errno. */
+int libsystemd_load(struct libsystemd *lib);
+/* Returns true if systemd is running or a bus address is configured. */
+bool libsystemd_has_manager(void);
+/* Connects to systemd. If there is no system bus, systemd's private socket is tried, which needs no broker.
+ * Returns 0 or a negative errno. */
+int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus);
