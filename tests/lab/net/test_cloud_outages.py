@@ -171,3 +171,11 @@ def test_openstack_port_is_found_among_subports_and_its_status_is_quoted(lab, cl
     wait_for(s.client.node, 60, "the client is served")
     s.cloud.status = "ERROR"
     assert "ERROR" in wait_problem(s.c, "provider-unassigned")["cause"]
+
+
+def test_openstack_address_that_stays_down_is_trusted(lab, cluster):
+    cloud = WithSubports(lab)
+    cloud.status = "DOWN"
+    s = Site(lab, cluster, cloud, "provider-interval = 3s").start()
+    wait_healthy(s.c)
+    assert s.client.node()

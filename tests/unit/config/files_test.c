@@ -169,6 +169,9 @@ static void a_command_gets_its_host_once(void **state)
         }
 }
 
+#define ALIAS(n)     "address 10.0.0.1" #n "/24 { provider = hetzner-alias  provider-credentials = /t }\n"
+#define FIVE_ALIASES ALIAS(1) ALIAS(2) ALIAS(3) ALIAS(4) ALIAS(5)
+
 static void what_may_be_meant_otherwise_is_told(void **state)
 {
         static const char *const cases[][2] = {
@@ -189,8 +192,10 @@ static void what_may_be_meant_otherwise_is_told(void **state)
                 {"filesystem /a { device = /dev/mapper/san-a } }\n"
                  "group h { nodes = a  filesystem /b { device = /dev/mapper/san-b }",
                  NULL},
+                {FIVE_ALIASES, NULL},
+                {FIVE_ALIASES "}\ngroup h { nodes = a " ALIAS(6), "allows 5 alias IPs"},
         };
-        char text[512];
+        char text[1024];
 
         for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(text, sizeof(text),

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#define HETZNER_ALIASES_MAX 5
 #define PROVIDER_BIT(kind)  (1U << PROVIDER_##kind)
 #define HETZNER_PROVIDERS   (PROVIDER_BIT(HETZNER_FLOATING) | PROVIDER_BIT(HETZNER_ALIAS))
 #define AWS_PROVIDERS       (PROVIDER_BIT(AWS_PRIVATE) | PROVIDER_BIT(AWS_ELASTIC) | PROVIDER_BIT(AWS_ROUTE))
@@ -144,6 +145,26 @@ static void validate_address_conflicts(struct config_tree *t, const struct confi
                                 return;
 }
 
+/* Warns at the first alias IP that exceeds the limit of one server's interface. */
+static void validate_alias_count(struct config_tree *t, const struct config *c, const struct config_group *g,
+                                 const struct config_resource *r)
+{
+        int earlier = 0;
+
+        for (const struct config_group *o = c->group; o <= g; o++)
+                for (size_t i = 0; i < o->resource_count && &o->resource[i] != r; i++)
+                        earlier +=
+                                config_as_address(&o->resource[i])->provider.type == PROVIDER_HETZNER_ALIAS &&
+                                strcmp(o->resource[i].address.device, r->address.device) == 0 &&
+                                groups_share_node(g, o);
+        if (earlier == HETZNER_ALIASES_MAX)
+                config_warning(
+                        t, r->place,
+                        "address %s: Hetzner Cloud allows %d alias IPs on a server, so a failover fails if "
+                        "this one meets the others on one node; use fewer alias IPs",
+                        r->name, HETZNER_ALIASES_MAX);
+}
+
 void config_validate_providers(struct config_tree *t, const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
@@ -156,5 +177,7 @@ void config_validate_providers(struct config_tree *t, const struct config *c)
                                 continue;
                         validate_provider_values(t, r);
                         validate_address_conflicts(t, c, g, r);
+                        if (r->address.provider.type == PROVIDER_HETZNER_ALIAS)
+                                validate_alias_count(t, c, g, r);
                 }
 }

@@ -9,7 +9,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define PATH_SIZE 192
+#define STATUS_DOWN_MAX span_s(10)
+#define PATH_SIZE       192
 
 #define LOGIN_RETRY_INTERVAL span_s(30)
 
@@ -228,6 +229,22 @@ static bool find_own_port(struct cloud_job *j)
         return ok;
 }
 
+/* Returns false while Neutron might still be working on an assignment to this node. Some drivers leave the
+ * status DOWN although the address works, so that status counts only for a while. */
+static bool is_routed(struct cloud_job *j, const char *status)
+{
+        bool is_here = j->reply.location == CLOUD_ASSIGNED_HERE;
+
+        if (!is_here || strcmp(status, "DOWN") != 0) {
+                j->cache->action[0] = '\0';
+                return !is_here || strcmp(status, "ACTIVE") == 0;
+        }
+        if (!j->cache->action[0])
+                j->cache->action_began = instant_now();
+        text_copy(j->cache->action, sizeof(j->cache->action), status);
+        return instant_reached(instant_now(), instant_add(j->cache->action_began, STATUS_DOWN_MAX));
+}
+
 static bool floating_ip_read_assignment(struct cloud_job *j)
 {
         json_t *entries =
@@ -240,8 +257,7 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
                           : cloud_job_fail(j, CLOUD_REFUSED,
                                            "%s is not a floating IP of the OpenStack project", j->ip);
 
-        if (j->reply.location == CLOUD_ASSIGNED_HERE &&
-            strcmp(json_get_string(entry, "status"), "ACTIVE") != 0)
+        if (ok && !is_routed(j, json_get_string(entry, "status")))
                 cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, json_get_string(entry, "status"));
         json_decref(entries);
         return ok;
