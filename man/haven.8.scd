@@ -29,8 +29,8 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 
 *status* [*--json*] [*--links*] [*-v*|*--verbose*]
 	Prints the problems, the groups, the nodes and the quorum. Problems do not affect the exit status. A "strong" quorum rules out split
-	brain, and a "weak" one does not. *--verbose* adds the leader, the timing and the lease filter even if nothing is wrong with them.
-	*--links* shows the state of each heartbeat link in both directions.
+	brain, and a "weak" one does not. *--verbose* adds the leader, the timing, the lease filter, and the details of each node, address and
+	check even if nothing is wrong with them. *--links* shows the state of each heartbeat link in both directions.
 
 *health* [*--json*] [*--timeout* _DURATION_]
 	Prints a summary line and the problems of the whole cluster, as _problems.md_ describes. The command can be used as a Nagios plugin. Its

@@ -156,6 +156,34 @@ static void print_arbiter(const struct styled_output *p, const struct view *v, b
                 fprintf(p->to, "; last response %s ago", view_format_age(v->arbiter_age_us, age));
 }
 
+static bool links_all_up(const struct view_node *n)
+{
+        for (int i = 0; i < n->link_count; i++)
+                if (strcmp(n->link[i].state, "up") != 0)
+                        return false;
+        return true;
+}
+
+/* Returns whether the nodes fit in one line, because there is nothing to say about them. */
+static bool are_nodes_plain(const struct view *v)
+{
+        for (const struct view_node *n = v->node; n < v->node + v->node_count; n++)
+                if (strcmp(n->state, "online") != 0 || n->text[0] || n->config_differs || !links_all_up(n))
+                        return false;
+        return true;
+}
+
+static void print_plain_nodes(const struct styled_output *p, const struct view *v)
+{
+        print_label(p, "nodes");
+        for (int i = 0; i < v->node_count; i++) {
+                text_print_sanitized(p->to, v->node[i].name);
+                fputs(i + 1 < v->node_count ? ", " : " ", p->to);
+        }
+        print_styled(p, STYLE_GOOD, "online");
+        fputc('\n', p->to);
+}
+
 /* Unless `verbose` is set, prints only the quorum and what needs attention. */
 static void print_cluster(const struct styled_output *p, const struct view *v, bool verbose)
 {
@@ -166,6 +194,8 @@ static void print_cluster(const struct styled_output *p, const struct view *v, b
         text_print_sanitized(p->to, v->self);
         fputs("\n", p->to);
 
+        if (!verbose && are_nodes_plain(v))
+                print_plain_nodes(p, v);
         if (verbose || !v->leader[0]) {
                 print_label(p, "leader");
                 print_styled(p, v->leader[0] ? STYLE_NONE : STYLE_BAD, v->leader[0] ? v->leader : "none");
@@ -213,14 +243,6 @@ static void print_cluster(const struct styled_output *p, const struct view *v, b
                       "off'\n",
                       p->to);
         }
-}
-
-static bool links_all_up(const struct view_node *n)
-{
-        for (int i = 0; i < n->link_count; i++)
-                if (strcmp(n->link[i].state, "up") != 0)
-                        return false;
-        return true;
 }
 
 static void print_node_links(const struct styled_output *p, const struct view_node *n, int indent)
@@ -475,7 +497,37 @@ static bool should_show_owner(const struct view_group *g)
                strcmp(g->code, "recovery-suspended") != 0;
 }
 
-static void print_group(const struct styled_output *p, const struct view_group *g, int width)
+/* Returns whether the group's resources and checks fit in one line. The message of an address only says how it
+ * was verified, unless there is a problem. */
+static bool is_group_plain(const struct view *v, const struct view_group *g)
+{
+        bool has_problems = v->problem_count > 0 && v->problem[0].confirmed;
+        bool plain = is_state(g->state, "started") && !has_problems && g->resource_count > 0;
+
+        for (const struct view_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                plain &= is_state(r->state, "started") && (!r->text[0] || strcmp(r->kind, "address") == 0);
+        for (int i = 0; i < g->check_count; i++)
+                plain &= is_state(g->check[i].state, "up");
+        return plain;
+}
+
+static void print_plain_resources(const struct styled_output *p, const struct view_group *g, int indent)
+{
+        print_spaces(p, indent);
+        for (int i = 0; i < g->resource_count; i++) {
+                fputs(i > 0 ? ", " : "", p->to);
+                text_print_sanitized(p->to, g->resource[i].name);
+        }
+        for (int i = 0; i < g->check_count; i++) {
+                fputs(i > 0 ? ", check " : "; check ", p->to);
+                text_print_sanitized(p->to, g->check[i].name);
+                fputc(' ', p->to);
+                print_styled(p, STYLE_GOOD, "up");
+        }
+        fputc('\n', p->to);
+}
+
+static void print_group(const struct styled_output *p, const struct view_group *g, int width, bool plain)
 {
         char age[AGE_TEXT_SIZE];
         int indent = 2 + width + 2 + 8 + 2;
@@ -499,9 +551,11 @@ static void print_group(const struct styled_output *p, const struct view_group *
         fputc('\n', p->to);
         print_failure(p, g, indent);
         print_last_failover_drill(p, &g->drill, indent);
-        if (has_resource_states(g, ""))
+        if (plain)
+                print_plain_resources(p, g, indent);
+        else if (has_resource_states(g, ""))
                 print_resources(p, g, indent);
-        if (has_resource_states(g, "stopped"))
+        if (!plain && has_resource_states(g, "stopped"))
                 print_group_checks(p, g, indent);
         print_replicas(p, g, indent);
         print_failover_forecast(p, &g->forecast, indent);
@@ -648,14 +702,16 @@ static void print_status(const struct view *v, bool verbose, bool colour, FILE *
         view_print_problems(&p, v);
         print_heading(&p, "groups");
         for (int i = 0; i < v->group_count; i++)
-                print_group(&p, &v->group[i], width);
+                print_group(&p, &v->group[i], width, !verbose && is_group_plain(v, &v->group[i]));
         if (v->group_count == 0)
                 fputs("  no group is configured\n", to);
         fputc('\n', to);
-        print_heading(&p, "nodes");
-        for (int i = 0; i < v->node_count; i++)
-                print_node(&p, &v->node[i], width);
-        fputc('\n', to);
+        if (verbose || !are_nodes_plain(v)) {
+                print_heading(&p, "nodes");
+                for (int i = 0; i < v->node_count; i++)
+                        print_node(&p, &v->node[i], width);
+                fputc('\n', to);
+        }
         print_cluster(&p, v, verbose);
         print_locks(&p, v, width);
         print_watches(&p, v, width);
