@@ -24,6 +24,7 @@ lab_env.set('PYTHONDONTWRITEBYTECODE', '1')
 
 # Files run beside each other: they wait more than they work, and know nothing of each other. The longest begin first.
 lab_files = [
+  'resource/promotable_data', 'resource/promotable_databases',
   'resource/services', 'quorum/ready_fencing', 'resource/database/copies', 'net/cloud', 'resource/gluster', 'resource/gluster_options',
   'resource/gluster_volumes', 'resource/database/databases', 'resource/database/data_postgresql', 'resource/database/postgresql_keep',
   'resource/database/postgresql_settings', 'resource/database/postgresql_configurations', 'resource/database/postgresql_storm',
@@ -38,7 +39,6 @@ lab_files = [
   'resource/database/mariadb_page', 'resource/database/database_roles', 'resource/database/database_retries',
   'resource/database/data_mariadb_history', 'resource/database/mariadb_three_nodes',
   'resource/database/mariadb_storm', 'quorum/ready_arbiter', 'resource/ocf', 'cluster/orders', 'monitor/kinds', 'resource/promotable',
-  'resource/promotable_data',
   'quorum/lost_majority', 'cluster/operator_waits',
   'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover', 'resource/agents_examples', 'resource/database/replica_classes',
   'tools/rotate', 'monitor/alerts', 'monitor/ready_monitoring', 'cluster/deaths', 'quorum/disk', 'tools/import', 'tools/quickstart',
@@ -60,7 +60,7 @@ lab_files = [
   'tools/web_operations', 'net/ready_links', 'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout',
   'resource/database/postgresql_slots', 'cluster/recovery',
   'resource/independent', 'tools/import_members', 'resource/mirror/mirror_quarantine',
-  'monitor/standby_faults',
+  'monitor/standby_faults', 'monitor/standby_drift',
   'tools/apply_mistakes', 'tools/edit', 'cluster/planned', 'cluster/growth', 'resource/database/planned_switchover', 'resource/director/planned_servers',
   'cluster/slow_disks', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_outages', 'net/cloud_storm', 'net/partial_network']
 lab_first = 100

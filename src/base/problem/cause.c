@@ -21,6 +21,7 @@ static const struct rule {
         {"quorum-at-risk no-failover replica-not-synchronous mirror-replica-ineligible", "node-offline"},
         {"quorum-at-risk", "arbiter-unreachable node-cannot-vote state-unwritable"},
         {"group-unreachable", "port-filtered"},
+        {"firewall-differs", "port-filtered forwarding-differs"},
 };
 
 static bool is_compatible(const char *a, const char *b)

@@ -256,7 +256,7 @@ static void back_off_after_conflict(struct cluster *c, uint8_t g, uint8_t node)
         tracking->refused_until = instant_add(c->now, span_s(tracking->refusals));
         cluster_log(
                 c, EVENT_SPLIT_BRAIN, CODE_ADDRESS_CONFLICT, c->settings->group[g].name,
-                "duplicate IP address: another host uses the group's address, so %s does not start the group; remove the address from that host; retrying in %u s",
+                "duplicate IP address: another host uses the group's address, so %s does not start the group; unless that host is an offline node, remove the address there; retrying in %u s",
                 cluster_node_name(c, node), tracking->refusals);
 }
 

@@ -285,7 +285,7 @@ static bool explain_address_conflict(const struct cluster *c, uint8_t g, struct 
                 return false;
         set_reason(
                 r, CODE_ADDRESS_CONFLICT,
-                "duplicate IP address: another host uses the group's address; remove the address from that host ('haven events --all %s' identifies the host); haven keeps retrying",
+                "duplicate IP address: another host uses the group's address; unless that host is an offline node, remove the address there ('haven events --all %s' identifies the host); haven keeps retrying",
                 c->settings->group[g].name);
         return true;
 }

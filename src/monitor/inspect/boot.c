@@ -2,9 +2,8 @@
  * starts if the file is invalid.
  *
  * The member `boot` of the request has the path of the file (`config`), the `digest` of the configuration in
- * effect, whether the host name selected this node when havend started (`by_hostname`), and the ID of the `havend` process. Unless
- * a change awaits confirmation, it also has the path of the configuration in effect (`running`) and that of
- * the `copy`. */
+ * effect, and the ID of the `havend` process. Unless a change awaits confirmation, it also has the path of the
+ * configuration in effect (`running`) and that of the `copy`. */
 #include "monitor/inspect/inspect.h"
 
 #include "base/file.h"
@@ -27,16 +26,40 @@ static void keep_first_error(void *user, const char *file, int line, const char 
                 text_format(error, ERROR_SIZE, "%s%s%.0d: %s", file, line > 0 ? ":" : "", line, text);
 }
 
-static bool has_node_option(const json_t *boot)
+/* havend runs in the cgroup of its unit, or in one below it. */
+static bool runs_as_unit(const json_t *boot)
 {
-        char path[64], words[4096] = "";
+        char path[64], cgroups[4096] = "";
 
-        text_format(path, sizeof(path), "/proc/%lld/cmdline", (long long)json_get_integer(boot, "havend"));
-        ssize_t n = file_read(path, words, sizeof(words) - 1);
-        for (const char *word = words; word < words + n; word += strlen(word) + 1)
-                if (strncmp(word, "-n", 2) == 0 || strncmp(word, "--node", 6) == 0)
-                        return true;
-        return false;
+        text_format(path, sizeof(path), "/proc/%lld/cgroup", (long long)json_get_integer(boot, "havend"));
+        return file_read(path, cgroups, sizeof(cgroups) - 1) > 0 && strstr(cgroups, "/havend.service");
+}
+
+/* Returns whether the host name selects the node at the next boot. The command line of the process does not
+ * show that, because `haven restart` adds the node's name to it. */
+static bool is_named_by_hostname(const json_t *boot)
+{
+        json_t *words = runs_as_unit(boot) ? unit_command_line("havend.service") : NULL;
+        bool by_hostname = words;
+
+        for (size_t i = 0; i < json_array_size(words); i++) {
+                const char *word = json_string_value(json_array_get(words, i));
+                by_hostname &= word && word[0] != '$' && strncmp(word, "-n", 2) != 0 &&
+                               strncmp(word, "--node", 6) != 0;
+        }
+        json_decref(words);
+        return by_hostname;
+}
+
+/* Returns the host name after the next boot. */
+static void read_hostname(char host[static HOST_NAME_MAX + 1])
+{
+        char text[1024] = "";
+
+        if (file_read("/etc/hostname", text, sizeof(text) - 1) > 0 && text[0] != '#' && text[0] != '\n')
+                text_format(host, HOST_NAME_MAX + 1, "%.*s", (int)strcspn(text, " \t\r\n"), text);
+        else
+                (void)gethostname(host, HOST_NAME_MAX);
 }
 
 static void check_configuration(struct inspection *in, const json_t *boot, const char *object)
@@ -51,8 +74,10 @@ static void check_configuration(struct inspection *in, const json_t *boot, const
                 inspect_report(in, "config-file-invalid", NULL, object, "%s", error);
                 return;
         }
-        bool by_hostname = json_get_bool(boot, "by_hostname") && !has_node_option(boot) &&
-                           gethostname(host, sizeof(host) - 1) == 0;
+        read_hostname(host);
+        bool by_hostname =
+                config_find_node_by_hostname(c, host) != config_find_node_by_hostname(c, in->self) &&
+                is_named_by_hostname(boot);
         int self = config_find_node_by_hostname(c, by_hostname ? host : in->self);
         text_format(digest, sizeof(digest), "%llx", (unsigned long long)c->digest);
         if (self < 0 || strcmp(c->node[self].name, in->self) != 0)
@@ -71,15 +96,10 @@ static void check_configuration(struct inspection *in, const json_t *boot, const
         config_free(c);
 }
 
-/* havend runs in the cgroup of its unit, or in one below it. */
 static void check_enabled(struct inspection *in, const json_t *boot, const char *object)
 {
-        char path[64], cgroups[4096] = "";
+        const char *state = runs_as_unit(boot) ? unit_file_state("havend.service") : "";
 
-        text_format(path, sizeof(path), "/proc/%lld/cgroup", (long long)json_get_integer(boot, "havend"));
-        if (file_read(path, cgroups, sizeof(cgroups) - 1) <= 0 || !strstr(cgroups, "/havend.service"))
-                return;
-        const char *state = unit_file_state("havend.service");
         if (text_has_word("disabled masked enabled-runtime", state))
                 inspect_report(in, "havend-not-enabled", NULL, object,
                                "havend.service is %s, so %s does not rejoin the cluster after a reboot",

@@ -211,16 +211,14 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
         }
         const char *name = basename(word_at(command, 0));
         int error = run_test(p, command, &run);
-        /* The tool for a default test is often in a separate package. */
-        if (error || (run.exec_error && !is_default))
+        if (error || run.exec_error)
                 inspect_report(in, "service-test-unknown", p, NULL,
                                "cannot run the configuration test %s: %s", name,
                                strerror(error ? -error : run.exec_error));
         else if (run.status == -1)
                 inspect_report(in, "service-test-unknown", p, NULL,
                                "the configuration test %s has not ended within 15 s", name);
-        else if (run.status != 0 && !run.exec_error &&
-                 !(is_default && is_inconclusive(in, p, skip_warnings(output))))
+        else if (run.status != 0 && !(is_default && is_inconclusive(in, p, skip_warnings(output))))
                 inspect_report(in, "service-test-failed", p, NULL, "the configuration test %s fails%s%s",
                                name, output[0] ? ": " : "", skip_log_prefix(skip_warnings(output)));
         json_decref(command);

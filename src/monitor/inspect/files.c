@@ -1,5 +1,4 @@
-/* Compares a program's configuration files with those on the group's owner. Only names and digests are sent.
- * The digests are keyed, so that they do not help to guess a password in a file. */
+/* Compares a program's configuration files with those on the group's owner. Only names and digests are sent. */
 #include "monitor/inspect/inspect.h"
 
 #include "base/file.h"
@@ -8,16 +7,12 @@
 #include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
-#include <sodium.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #define FILES_MAX     200 /* for each program */
 #define FILE_SIZE_MAX (1 << 20)
 #define DEPTH_MAX     4
-#define DIGEST_SIZE   8
 
-/* Copies that editors and packages leave behind, and files that each machine generates for itself. */
 static const char *const ignored_names[] = {".*",
                                             "*~",
                                             "*.bak",
@@ -40,51 +35,57 @@ static const char *const ignored_names[] = {".*",
 
 struct file_set {
         const struct inspection *in;
+        struct program *program;
         json_t *digests; /* {PATH: digest} */
         bool is_partial;
+        bool scans; /* Whether the files are searched for the paths and servers that they name. */
 };
 
-static json_t *compute_digest(const struct inspection *in, const void *bytes, size_t n)
+bool inspect_is_compared_name(const char *name)
 {
-        const char *secret = json_get_string(in->request, "secret");
-        unsigned char key[crypto_generichash_KEYBYTES], digest[crypto_generichash_BYTES_MIN];
-        char text[2 * DIGEST_SIZE + 1];
-
-        crypto_generichash(key, sizeof(key), (const unsigned char *)secret, strlen(secret), NULL, 0);
-        crypto_generichash(digest, sizeof(digest), bytes, n, key, sizeof(key));
-        return json_string(sodium_bin2hex(text, sizeof(text), digest, DIGEST_SIZE));
+        for (size_t i = 0; i < ARRAY_SIZE(ignored_names); i++)
+                if (fnmatch(ignored_names[i], name, 0) == 0)
+                        return false;
+        return text_is_sanitized(name);
 }
 
 static int is_compared(const struct dirent *entry)
 {
-        for (size_t i = 0; i < ARRAY_SIZE(ignored_names); i++)
-                if (fnmatch(ignored_names[i], entry->d_name, 0) == 0)
-                        return false;
-        return true;
+        return inspect_is_compared_name(entry->d_name);
+}
+
+static void add_file(struct file_set *set, const char *path)
+{
+        static char contents[FILE_SIZE_MAX + 1];
+        char digest[DIGEST_TEXT_SIZE];
+        struct stat st;
+
+        if (set->is_partial || json_object_get(set->digests, path) || !text_is_sanitized(path) ||
+            !inspect_stat(set->in, path, &st) || !S_ISREG(st.st_mode) || st.st_size > FILE_SIZE_MAX)
+                return;
+        ssize_t n = file_read(path, contents, FILE_SIZE_MAX);
+        set->is_partial = json_object_size(set->digests) == FILES_MAX;
+        if (n < 0 || set->is_partial)
+                return;
+        json_object_set_new(set->digests, path,
+                            json_string(inspect_digest(set->in, contents, (size_t)n, digest)));
+        contents[n] = '\0';
+        /* Debian keeps unused files in directories such as sites-available. */
+        if (set->scans && !strstr(path, "-available/"))
+                program_scan_configuration(set->program, contents);
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX limits the depth. */
 static void add_path(struct file_set *set, const char *path, int depth)
 {
-        static char contents[FILE_SIZE_MAX];
         char child[PATH_MAX];
         struct dirent **entries;
         struct stat st;
 
-        if (set->is_partial || strncmp(path, "/etc/", 5) != 0 || json_object_get(set->digests, path) ||
-            !text_is_sanitized(path))
+        if (set->is_partial || strncmp(path, "/etc/", 5) != 0 || !inspect_stat(set->in, path, &st))
                 return;
-        /* A link might lead to a file system of the group, which must not be kept busy. */
-        if (inspect_is_provided(set->in, path) || !realpath(path, child) ||
-            inspect_is_provided(set->in, child) || stat(path, &st) == -1)
-                return;
-        if (S_ISREG(st.st_mode)) {
-                ssize_t n = st.st_size > FILE_SIZE_MAX ? -1 : file_read(path, contents, sizeof(contents));
-                set->is_partial = json_object_size(set->digests) == FILES_MAX;
-                if (n >= 0 && !set->is_partial)
-                        json_object_set_new(set->digests, path, compute_digest(set->in, contents, (size_t)n));
-                return;
-        }
+        if (S_ISREG(st.st_mode))
+                add_file(set, path);
         int count = S_ISDIR(st.st_mode) && depth < DEPTH_MAX ? scandir(path, &entries, is_compared, alphasort)
                                                              : -1;
         for (int i = 0; i < count; i++) {
@@ -110,24 +111,59 @@ static void add_paths(struct file_set *set, const json_t *list)
         }
 }
 
-static void collect_files(struct file_set *set, const struct program *p)
+/* Adds the files and directories that a unit has by convention. */
+static void add_usual_paths(struct file_set *set, const char *unit)
 {
-        const char *const *known = program_config_paths(p), *unit = json_get_string(p->unit, "Id");
+        static const char *const parents[] = {"/var/lib", "/var/log", "/var/cache"};
+        int length = (int)strcspn(unit, "@.");
         char path[PATH_MAX];
 
+        for (int is_file = 0; is_file <= 1; is_file++) {
+                text_format(path, sizeof(path), "/etc/%.*s%s", length, unit, is_file ? ".conf" : "");
+                add_path(set, path, 0);
+        }
+        for (size_t i = 0; i < ARRAY_SIZE(parents); i++) {
+                text_format(path, sizeof(path), "%s/%.*s", parents[i], length, unit);
+                program_add_path(set->program, path);
+        }
+}
+
+static void collect_files(struct file_set *set, const struct program *p)
+{
+        const char *const *known = program_config_paths(p), *unit = json_get_string(p->unit, "Id"), *path;
+        const json_t *drop_ins = json_object_get(p->unit, "DropInPaths");
+        json_t *unused;
+
         add_path(set, json_get_string(p->unit, "FragmentPath"), 0);
-        add_paths(set, json_object_get(p->unit, "DropInPaths"));
+        for (size_t i = 0; i < json_array_size(drop_ins); i++)
+                if ((path = json_string_value(json_array_get(drop_ins, i))) &&
+                    (strncmp(path, "/etc/", 5) == 0 || strncmp(path, "/run/", 5) == 0))
+                        add_file(set, path);
+        set->scans = true;
         add_paths(set, json_object_get(p->unit, "EnvironmentFiles"));
         add_paths(set, p->argv);
         for (; known && *known; known++)
                 add_path(set, *known, 0);
-        if (!strstr(unit, ".service"))
-                return;
-        for (int is_file = 0; is_file <= 1; is_file++) {
-                text_format(path, sizeof(path), "/etc/%.*s%s", (int)strcspn(unit, "@."), unit,
-                            is_file ? ".conf" : "");
-                add_path(set, path, 0);
+        if (strstr(unit, ".service"))
+                add_usual_paths(set, unit);
+        /* Named files, such as certificates. Those directly in /etc describe the machine. */
+        set->scans = false;
+        json_object_foreach(p->paths, path, unused)
+        {
+                if (strncmp(path, "/etc/", 5) == 0 && strchr(path + 5, '/') &&
+                    inspect_is_compared_name(basename(path)))
+                        add_file(set, path);
         }
+}
+
+/* The database's own helper compares its configuration. PostgreSQL has a directory for each database in "base". */
+static void add_data_directory(struct program *p, const char *data)
+{
+        char path[PATH_MAX];
+
+        program_add_path(p, data);
+        text_format(path, sizeof(path), "%s/base", data);
+        program_add_path(p, path);
 }
 
 static void report_file(struct inspection *in, const struct program *p, const char *path, const char *how)
@@ -159,23 +195,23 @@ static void compare_files(struct inspection *in, const struct program *p, const 
         }
 }
 
-void inspect_files(struct inspection *in, const struct program *p)
+void inspect_files(struct inspection *in, struct program *p)
 {
-        const json_t *other =
-                json_object_get(json_object_get(inspect_owner_view(in, p->group), "files"), p->object);
+        const json_t *other = inspect_program_view(in, p, "files");
         bool is_owner = json_has_string(p->group, "owner", in->self);
+        char key[DIGEST_TEXT_SIZE];
 
+        if (json_get_string(p->settings, "data")[0])
+                add_data_directory(p, json_get_string(p->settings, "data"));
         if (json_array_size(p->argv) == 0 || !(is_owner || other))
                 return;
-        struct file_set set = {.in = in, .digests = json_object()};
-        json_t *key = compute_digest(in, "", 0); /* The secrets differ while the cluster key is replaced. */
+        struct file_set set = {.in = in, .program = p, .digests = json_object()};
         collect_files(&set, p);
         if (is_owner)
                 json_object_set_new(inspect_group_member(in, p->group, "files"), p->object,
-                                    json_pack("{s:O, s:O, s:b}", "key", key, "digests", set.digests,
-                                              "partial", set.is_partial));
-        else if (json_equal(key, json_object_get(other, "key")))
+                                    json_pack("{s:s, s:O, s:b}", "key", inspect_digest(in, "", 0, key),
+                                              "digests", set.digests, "partial", set.is_partial));
+        else if (inspect_has_same_secret(in, other))
                 compare_files(in, p, &set, other);
-        json_decref(key);
         json_decref(set.digests);
 }

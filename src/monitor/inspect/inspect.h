@@ -7,19 +7,28 @@
  *   secret    the key for digests of files
  *   boot      what havend needs at its next start; see boot.c
  *   provided  the directories that resources mount or mirror
+ *   addresses the IP addresses of all nodes
+ *   virtual   the virtual IPs of all groups
  *   offline   {NODE: address} of the nodes that send no heartbeats
- *   peers     {NODE: {address, description, has_scripts}} of the online nodes that share a group with this one
- *   groups    [{name, owner, is_standby, nodes, apart, ipv6, programs}]; `owner` is "" unless the group runs
- * A program is {object, unit} for a service and {object, cgroup, argv, environment, user} for a process. It
- * also has `test`, `optional`, and `after_mount` and `after_program` for what starts before it.
+ *   peers     {NODE: {address, links, description, has_scripts}} of the online nodes that share a group with
+ *             this one; `links` has the addresses at which a node must admit `admin_port`
+ *   groups    [{name, owner, is_standby, nodes, apart, ipv6, has_scripts, programs}]; `owner` is "" unless the
+ *             group runs
+ * A program is {object, unit} for a service, {object, cgroup, argv, environment, user} for a process, and
+ * {object, data} for a database. It also has `test`, `optional`, and `after_mount` and `after_program` for what
+ * starts before it.
  *
  * The reply, on descriptor 3, is {description, findings, answering, cpu_us}. */
 #pragma once
 
 #include "base/json.h"
 #include "base/net/ip.h"
+#include "net/address/mac.h"
 
 #include <libmnl/libmnl.h>
+#include <sys/stat.h>
+
+#define DIGEST_TEXT_SIZE 17
 
 struct inspection {
         const json_t *request;
@@ -27,16 +36,18 @@ struct inspection {
         json_t *peers;       /* As in the request, with each description parsed. */
         json_t *description; /* Of this node. */
         json_t *findings;    /* [{code, group, object, cause, optional}] */
+        json_t *interfaces;  /* {NAME: IPv4 network}, from inspect_network() */
 };
 
 /* A service or process of a group. */
 struct program {
         const json_t *group, *settings;
-        const char *object;  /* such as "service nginx" */
-        json_t *unit;        /* The unit's properties, or NULL. */
-        json_t *argv;        /* The command, with variables expanded. */
-        json_t *environment; /* {NAME: VALUE} */
-        char cgroup[1024];   /* The directory of its cgroup, or "". */
+        const char *object;       /* such as "service nginx" */
+        json_t *unit;             /* The unit's properties, or NULL. */
+        json_t *argv;             /* The command, with variables expanded. */
+        json_t *environment;      /* {NAME: VALUE} */
+        json_t *paths, *backends; /* {WORD: true} of what its configuration names, from inspect_files() */
+        char cgroup[1024];        /* The directory of its cgroup, or "". */
 };
 
 /* main.c */
@@ -44,27 +55,59 @@ struct program {
  * itself. */
 void inspect_report(struct inspection *in, const char *code, const struct program *p, const char *object,
                     const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* Reports that the inspection of `subject` could not be done. */
+void inspect_report_skipped(struct inspection *in, const char *subject, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
 /* Returns whether a resource mounts or mirrors the path. */
 bool inspect_is_provided(const struct inspection *in, const char *path);
+/* Like stat(2), but returns false if the path does not exist or a resource provides it. */
+bool inspect_stat(const struct inspection *in, const char *path, struct stat *ret_st);
 bool inspect_list_contains(const json_t *list, const char *text);
 /* Returns the description of the group by its owner, which may be this node, or NULL. */
 const json_t *inspect_owner_view(const struct inspection *in, const json_t *group);
 /* Returns the member `key` of this node's description of the group, which it creates as an empty object. */
 json_t *inspect_group_member(struct inspection *in, const json_t *group, const char *key);
+/* Returns the part `key` of the owner's description of the program, or NULL. */
+json_t *inspect_program_view(const struct inspection *in, const struct program *p, const char *key);
+/* Returns whether the other node runs a group that could move to this node. */
+bool inspect_is_standby_of(const struct inspection *in, const char *node);
+bool inspect_is_node_address(const struct inspection *in, const char *text);
+/* Returns a digest that is keyed, so that it does not help to guess a password. */
+const char *inspect_digest(const struct inspection *in, const void *bytes, size_t n,
+                           char text[static DIGEST_TEXT_SIZE]);
+/* Returns whether the digests in a part of a description are comparable, judging by its member `key`. They are
+ * not while the cluster key is replaced. */
+bool inspect_has_same_secret(const struct inspection *in, const json_t *part);
+
+/* kernel.c */
 /* Sends a netlink dump request, and passes each reply to `on_reply`. Returns false on failure. */
 bool inspect_netlink_dump(int bus, uint16_t type, const void *request, size_t size, mnl_cb_t on_reply,
                           void *user);
 /* Returns the attribute of a netlink message whose header has `header_size` bytes, or NULL. */
 const struct nlattr *inspect_netlink_attribute(const struct nlmsghdr *m, size_t header_size, uint16_t type);
+/* Formats the addresses in an entry of the neighbor table. Returns false if it lacks one of them. */
+bool inspect_read_neighbor(const struct nlmsghdr *m, char ip[static IP_TEXT_SIZE],
+                           char mac[static MAC_TEXT_SIZE]);
+/* Returns a setting below /proc/sys/net, or -1 if there is none. For a range, returns its size. */
+json_int_t inspect_read_sysctl(const char *name);
 
 /* unit.c */
 /* Fills in the rest of a program that has `group` and `settings`. */
 void program_load(struct program *p);
 void program_free(struct program *p);
+/* Returns whether something that runs before the program might create files or start servers. */
+bool program_is_prepared(const struct program *p);
 /* Reports what would keep systemd from starting the program's unit. */
 void inspect_unit(struct inspection *in, const struct program *p);
 /* Returns the UnitFileState of a unit, or "" if it is unknown. */
 const char *unit_file_state(const char *name);
+/* Returns the words of a service's first ExecStart=, or NULL. */
+json_t *unit_command_line(const char *name);
+
+/* config_words.c */
+/* Adds what a configuration file names to the program's `paths` and `backends`. Overwrites `text`. */
+void program_scan_configuration(struct program *p, char *text);
+void program_add_path(struct program *p, const char *word);
 
 /* config_test.c */
 void inspect_test_configuration(struct inspection *in, const struct program *p);
@@ -72,12 +115,27 @@ void inspect_test_configuration(struct inspection *in, const struct program *p);
 const char *const *program_config_paths(const struct program *p);
 
 /* Each of these functions adds to the description, and reports what this node lacks. */
-void inspect_files(struct inspection *in, const struct program *p);
+void inspect_files(struct inspection *in, struct program *p);
+void inspect_paths(struct inspection *in, const struct program *p); /* Requires inspect_files(). */
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count);
+void inspect_backends(struct inspection *in, const struct program *p); /* Requires inspect_ports(). */
+void inspect_firewalls(struct inspection *in);                         /* Requires inspect_ports(). */
 void inspect_network(struct inspection *in);
+void inspect_interfaces(struct inspection *in);     /* Requires inspect_network(). */
+void inspect_firewall_rules(struct inspection *in); /* Requires inspect_network(). */
 void inspect_mounts(struct inspection *in);
-void inspect_firewalls(struct inspection *in); /* Requires inspect_ports(). */
 void inspect_boot(struct inspection *in);
 
-/* probe.c. Returns {NODE: true} for the offline nodes that answer a ping. */
+/* files.c. Returns false for the copies that editors leave behind, and for files that each machine generates. */
+bool inspect_is_compared_name(const char *name);
+/* ports.c. Returns whether a service or process of a group listens on the port. */
+bool inspect_port_is_managed(uint16_t port);
+/* interfaces.c. Records a route or another entry that is reported unless the active node has it too. */
+void inspect_add_diversion(struct inspection *in, const char *object, const char *text);
+
+/* probe.c */
+bool inspect_is_own_address(const struct ip *ip);
+/* Returns whether a server answers a SYN packet. */
+bool inspect_is_listening(const struct ip *ip, uint16_t port);
+/* Returns {NODE: MAC address, or ""} for the offline nodes that answer a ping. */
 json_t *inspect_ping_offline_nodes(const struct inspection *in);

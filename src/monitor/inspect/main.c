@@ -2,10 +2,12 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/problem/problem.h"
+#include "base/problem/transfer.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -35,6 +37,18 @@ void inspect_report(struct inspection *in, const char *code, const struct progra
                                         p && json_get_bool(p->settings, "optional")));
 }
 
+void inspect_report_skipped(struct inspection *in, const char *subject, const char *format, ...)
+{
+        char cause[PROBLEM_TEXT_SIZE], object[PROBLEM_OBJECT_SIZE];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(cause, sizeof(cause), format, args);
+        va_end(args);
+        text_format(object, sizeof(object), "inspection %s", subject);
+        inspect_report(in, "inspection-incomplete", NULL, object, "%s", cause);
+}
+
 bool inspect_is_provided(const struct inspection *in, const char *path)
 {
         const json_t *list = json_object_get(in->request, "provided");
@@ -43,6 +57,15 @@ bool inspect_is_provided(const struct inspection *in, const char *path)
                 if (mount_path_is_within(path, json_string_value(json_array_get(list, i))))
                         return true;
         return false;
+}
+
+bool inspect_stat(const struct inspection *in, const char *path, struct stat *ret_st)
+{
+        char target[PATH_MAX];
+
+        /* A link might lead to a file system of the group, which must not be kept busy. */
+        return !inspect_is_provided(in, path) && realpath(path, target) && !inspect_is_provided(in, target) &&
+               stat(path, ret_st) == 0;
 }
 
 bool inspect_list_contains(const json_t *list, const char *text)
@@ -80,39 +103,45 @@ json_t *inspect_group_member(struct inspection *in, const json_t *group, const c
         return ensure_object(ensure_object(groups, json_get_string(group, "name")), key);
 }
 
-bool inspect_netlink_dump(int bus, uint16_t type, const void *request, size_t size, mnl_cb_t on_reply,
-                          void *user)
+json_t *inspect_program_view(const struct inspection *in, const struct program *p, const char *key)
 {
-        static _Alignas(struct nlmsghdr) char buffer[32768];
-        struct mnl_socket *s = mnl_socket_open2(bus, SOCK_CLOEXEC);
-        struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
-
-        if (!s)
-                return false;
-        m->nlmsg_type = type;
-        m->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-        memcpy(mnl_nlmsg_put_extra_header(m, size), request, size);
-        int result = mnl_socket_sendto(s, m, m->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
-        while (result == MNL_CB_OK) {
-                ssize_t n = mnl_socket_recvfrom(s, buffer, sizeof(buffer));
-                result = n <= 0 ? MNL_CB_ERROR : mnl_cb_run(buffer, (size_t)n, 0, 0, on_reply, user);
-        }
-        mnl_socket_close(s);
-        return result == MNL_CB_STOP;
+        return json_object_get(json_object_get(inspect_owner_view(in, p->group), key), p->object);
 }
 
-const struct nlattr *inspect_netlink_attribute(const struct nlmsghdr *m, size_t header_size, uint16_t type)
+bool inspect_is_standby_of(const struct inspection *in, const char *node)
 {
-        const struct nlattr *a;
+        const json_t *groups = json_object_get(in->request, "groups");
 
-        mnl_attr_for_each(a, m, header_size)
-        {
-                if (mnl_attr_get_type(a) == type)
-                        return a;
-        }
-        return NULL;
+        for (size_t i = 0; i < json_array_size(groups); i++)
+                if (json_has_string(json_array_get(groups, i), "owner", node))
+                        return true;
+        return false;
 }
 
+bool inspect_is_node_address(const struct inspection *in, const char *text)
+{
+        return inspect_list_contains(json_object_get(in->request, "addresses"), text);
+}
+
+const char *inspect_digest(const struct inspection *in, const void *bytes, size_t n,
+                           char text[static DIGEST_TEXT_SIZE])
+{
+        const char *secret = json_get_string(in->request, "secret");
+        unsigned char key[crypto_generichash_KEYBYTES], digest[crypto_generichash_BYTES_MIN];
+
+        crypto_generichash(key, sizeof(key), (const unsigned char *)secret, strlen(secret), NULL, 0);
+        crypto_generichash(digest, sizeof(digest), bytes, n, key, sizeof(key));
+        return sodium_bin2hex(text, DIGEST_TEXT_SIZE, digest, DIGEST_TEXT_SIZE / 2);
+}
+
+bool inspect_has_same_secret(const struct inspection *in, const json_t *part)
+{
+        char key[DIGEST_TEXT_SIZE];
+
+        return json_has_string(part, "key", inspect_digest(in, "", 0, key));
+}
+
+/* The descriptions are authenticated with the cluster key, whose holders can also change the configuration. */
 static void parse_peer_descriptions(struct inspection *in)
 {
         const char *name;
@@ -142,6 +171,7 @@ static void inspect_programs(struct inspection *in)
                         *p = (struct program){.group = group, .settings = json_array_get(list, i)};
                         program_load(p);
                         inspect_files(in, p);
+                        inspect_paths(in, p);
                         if (!json_get_bool(group, "is_standby"))
                                 continue;
                         inspect_unit(in, p);
@@ -149,9 +179,30 @@ static void inspect_programs(struct inspection *in)
                 }
         }
         inspect_ports(in, programs, count);
+        for (size_t i = 0; i < count; i++)
+                inspect_backends(in, &programs[i]);
         while (count > 0)
                 program_free(&programs[--count]);
         free(programs);
+}
+
+/* Another node inspects itself again when this description changes. The number of findings is part of it, so
+ * that a difference from an outdated description does not last. */
+static void finish_description(struct inspection *in)
+{
+        json_t *groups = json_object_get(in->description, "groups"), *group;
+        const char *name;
+
+        json_object_set_new(in->description, "findings",
+                            json_integer((json_int_t)json_array_size(in->findings)));
+        json_object_foreach(groups, name, group)
+        {
+                if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) <= TRANSFER_BYTES_MAX)
+                        break;
+                json_object_clear(group);
+                inspect_report_skipped(in, name, "the services of %s use too many files to be compared",
+                                       in->self);
+        }
 }
 
 static json_int_t used_cpu_us(int who)
@@ -175,13 +226,17 @@ int main(void)
         struct inspection in = {.request = request,
                                 .self = json_get_string(request, "self"),
                                 .description = json_object(),
-                                .findings = json_array()};
+                                .findings = json_array(),
+                                .interfaces = json_object()};
         parse_peer_descriptions(&in);
         inspect_boot(&in);
         inspect_programs(&in);
         inspect_network(&in);
+        inspect_interfaces(&in);
         inspect_mounts(&in);
         inspect_firewalls(&in);
+        inspect_firewall_rules(&in);
+        finish_description(&in);
         json_t *reply = json_pack("{s:o, s:o, s:o, s:I}", "description", in.description, "findings",
                                   in.findings, "answering", inspect_ping_offline_nodes(&in), "cpu_us",
                                   used_cpu_us(RUSAGE_SELF) + used_cpu_us(RUSAGE_CHILDREN));
@@ -191,5 +246,6 @@ int main(void)
                 written = false;
         json_decref(reply);
         json_decref(request);
+        json_decref(in.interfaces);
         return written ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -69,8 +69,11 @@ void inspect_mounts(struct inspection *in)
         const char *node;
         json_t *peer;
 
-        if (mount_table_read("/proc/self/mountinfo", &t) < 0)
+        int error = mount_table_read("/proc/self/mountinfo", &t);
+        if (error < 0) {
+                inspect_report_skipped(in, "mounts", "the mounts cannot be read: %s", strerror(-error));
                 return;
+        }
         json_t *fstab = read_fstab(), *mounts = json_object();
         for (const struct mount_entry *e = t.entry; e < t.entry + t.count; e++)
                 if ((json_object_get(fstab, e->point) || text_has_word(NETWORK_TYPES, e->type)) &&

@@ -46,15 +46,18 @@ static int on_socket(const struct nlmsghdr *m, void *user)
         return MNL_CB_OK;
 }
 
-static void read_listeners(void)
+/* The kernel might lack IPv6 or the module for UDP, so only a failure for TCP over IPv4 is reported. */
+static void read_listeners(struct inspection *in)
 {
         for (int i = 0; i < 4; i++) {
                 bool is_tcp = i < 2;
                 struct inet_diag_req_v2 request = {.sdiag_family = i % 2 ? AF_INET6 : AF_INET,
                                                    .sdiag_protocol = is_tcp ? IPPROTO_TCP : IPPROTO_UDP,
                                                    .idiag_states = 1U << (is_tcp ? TCP_LISTEN : TCP_CLOSE)};
-                (void)inspect_netlink_dump(NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, &request, sizeof(request),
-                                           on_socket, (void *)(is_tcp ? "TCP" : "UDP"));
+                if (!inspect_netlink_dump(NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, &request, sizeof(request),
+                                          on_socket, (void *)(is_tcp ? "TCP" : "UDP")) &&
+                    i == 0)
+                        inspect_report_skipped(in, "ports", "the kernel does not list the listening sockets");
         }
 }
 
@@ -135,8 +138,7 @@ static void describe_ports(struct inspection *in, const struct program *p)
 
 static void check_ports(struct inspection *in, const struct program *p)
 {
-        json_t *ports =
-                json_object_get(json_object_get(inspect_owner_view(in, p->group), "ports"), p->object);
+        json_t *ports = inspect_program_view(in, p, "ports");
         const char *key;
         json_t *port;
 
@@ -158,10 +160,18 @@ static void check_ports(struct inspection *in, const struct program *p)
         }
 }
 
+bool inspect_port_is_managed(uint16_t port)
+{
+        for (const struct listener *l = listeners; l < listeners + listener_count; l++)
+                if (l->port == port && l->program)
+                        return true;
+        return false;
+}
+
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count)
 {
         if (count > 0)
-                read_listeners();
+                read_listeners(in);
         for (walk.program = programs; walk.program < programs + count; walk.program++)
                 if (walk.program->cgroup[0])
                         (void)nftw(walk.program->cgroup, assign_cgroup, 8, FTW_PHYS);

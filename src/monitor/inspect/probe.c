@@ -6,9 +6,12 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/instant.h"
+#include "base/net/vrf.h"
 #include "base/text.h"
 
+#include <errno.h>
 #include <linux/filter.h>
+#include <linux/rtnetlink.h>
 #include <netinet/icmp6.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -43,7 +46,8 @@ static int open_raw_socket(const struct ip *to, int protocol)
         socklen_t size = ip_to_sockaddr(to, 0, &address);
         int fd = socket(to->family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
 
-        if (fd != -1 && connect(fd, (struct sockaddr *)&address, size) == -1) {
+        if (fd != -1 && (vrf_bind(fd, vrf_for_destination(to, NULL)) == -1 ||
+                         connect(fd, (struct sockaddr *)&address, size) == -1)) {
                 close(fd);
                 return -1;
         }
@@ -82,7 +86,8 @@ static int reserve_port(int raw, struct ip *ret_source, uint16_t *ret_port)
         (void)ip_from_sockaddr((struct sockaddr *)&address, ret_source);
         size = ip_to_sockaddr(ret_source, 0, &address);
         int fd = socket(ret_source->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        bool ok = fd != -1 && bind(fd, (struct sockaddr *)&address, size) == 0 &&
+        bool ok = fd != -1 && vrf_bind(fd, vrf_for_local_address(ret_source)) == 0 &&
+                  bind(fd, (struct sockaddr *)&address, size) == 0 &&
                   getsockname(fd, (struct sockaddr *)&address, &size) == 0;
         *ret_port = ip_from_sockaddr((struct sockaddr *)&address, ret_source);
         struct sock_filter code[] = {
@@ -123,8 +128,9 @@ static void send_syn(int raw, const struct ip *from, uint16_t from_port, const s
         (void)send(raw, &p.tcp, sizeof(p.tcp), 0);
 }
 
-/* `ports` is {PORT: false}. Sets the admitted ports to true. Returns false if they cannot be probed. */
-static bool probe_ports(const struct ip *to, json_t *ports)
+/* `ports` is {PORT: false}. Sets the ports that answer to true; a reset counts unless `must_listen` is set.
+ * Returns false, with errno set, if they cannot be probed. */
+static bool probe_ports(const struct ip *to, json_t *ports, bool must_listen)
 {
         int raw = open_raw_socket(to, IPPROTO_TCP);
         struct ip from = {0};
@@ -144,8 +150,10 @@ static bool probe_ports(const struct ip *to, json_t *ports)
                 for (struct tcphdr tcp; open > 0 && receive(raw, to->family, deadline, &tcp, sizeof(tcp));) {
                         char key[8];
                         text_format(key, sizeof(key), "%u", ntohs(tcp.source));
-                        if (ntohs(tcp.dest) == from_port && json_is_false(json_object_get(ports, key)))
-                                open -= json_object_set_new(ports, key, json_true()) == 0;
+                        if (ntohs(tcp.dest) != from_port || !json_is_false(json_object_get(ports, key)))
+                                continue;
+                        json_object_set_new(ports, key, tcp.syn || !must_listen ? json_true() : json_null());
+                        open--;
                 }
         }
         if (holder != -1)
@@ -153,6 +161,64 @@ static bool probe_ports(const struct ip *to, json_t *ports)
         if (raw != -1)
                 close(raw);
         return holder != -1;
+}
+
+/* Returns 1 if the port answers, 0 if it does not, and -1 if it cannot be probed. */
+static int probe_port(const struct ip *to, uint16_t port, bool must_listen)
+{
+        char key[8];
+
+        text_format(key, sizeof(key), "%u", port);
+        json_t *ports = json_pack("{s:b}", key, false);
+        int result = probe_ports(to, ports, must_listen) ? json_get_bool(ports, key) : -1;
+        json_decref(ports);
+        return result;
+}
+
+bool inspect_is_listening(const struct ip *ip, uint16_t port)
+{
+        return probe_port(ip, port, true) == 1;
+}
+
+/* The kernel chooses the destination as the source if it is local. No packet is sent. */
+bool inspect_is_own_address(const struct ip *ip)
+{
+        struct sockaddr_storage address;
+        socklen_t size = ip_to_sockaddr(ip, 9, &address);
+        int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        struct ip source = {0};
+
+        if (fd == -1)
+                return false;
+        if (connect(fd, (struct sockaddr *)&address, size) == 0 &&
+            getsockname(fd, (struct sockaddr *)&address, &size) == 0)
+                (void)ip_from_sockaddr((struct sockaddr *)&address, &source);
+        close(fd);
+        return ip_equal(&source, ip);
+}
+
+/* A stateful firewall lets the heartbeats pass without a rule, but not the connections of `haven apply`. */
+static void check_admin_port(struct inspection *in, const char *node, const json_t *peer)
+{
+        const json_t *links = json_object_get(peer, "links");
+        uint16_t port = (uint16_t)json_get_integer(in->request, "admin_port");
+        bool is_blocked = false;
+        char object[64];
+        struct ip ip;
+
+        for (size_t i = 0; port && i < json_array_size(links); i++) {
+                int result = ip_parse(json_string_value(json_array_get(links, i)), &ip) == 0
+                                     ? probe_port(&ip, port, false)
+                                     : -1;
+                if (result == 1)
+                        return;
+                is_blocked |= result == 0;
+        }
+        text_format(object, sizeof(object), "port %u of %s", port, node);
+        if (is_blocked)
+                inspect_report(in, "admin-port-filtered", NULL, object,
+                               "TCP port %u of %s does not answer %s, so 'haven apply' would fail there",
+                               port, node, in->self);
 }
 
 /* Adds {PORT: group} for the TCP ports on which the group can be reached from other machines. */
@@ -192,9 +258,13 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
         {
                 json_object_set_new(admitted, port, json_false());
         }
-        if (json_object_size(wanted) > 0 && ip_parse(json_get_string(peer, "address"), &ip) == 0 &&
-            probe_ports(&ip, admitted))
-                json_object_set(results, node, admitted);
+        if (json_object_size(wanted) > 0 && ip_parse(json_get_string(peer, "address"), &ip) == 0) {
+                if (probe_ports(&ip, admitted, false))
+                        json_object_set(results, node, admitted);
+                else if (errno != ENETUNREACH && errno != EHOSTUNREACH) /* That is reported as a link. */
+                        inspect_report_skipped(in, "ports", "the ports of %s cannot be probed: %s", node,
+                                               strerror(errno));
+        }
         json_object_foreach(wanted, port, group)
         {
                 text_format(object, sizeof(object), "port %s", port);
@@ -215,6 +285,7 @@ void inspect_firewalls(struct inspection *in)
         json_object_foreach(in->peers, node, peer)
         {
                 compare_firewalls(in, node, peer, results);
+                check_admin_port(in, node, peer);
         }
         json_object_set_new(in->description, "admitted", results);
 }
@@ -241,6 +312,21 @@ static bool answers_ping(const struct ip *to)
         return answered;
 }
 
+struct neighbor_search {
+        const char *ip;
+        char mac[MAC_TEXT_SIZE];
+};
+
+static int on_neighbor(const struct nlmsghdr *m, void *user)
+{
+        struct neighbor_search *search = user;
+        char ip[IP_TEXT_SIZE], mac[MAC_TEXT_SIZE];
+
+        if (inspect_read_neighbor(m, ip, mac) && strcmp(ip, search->ip) == 0)
+                text_copy(search->mac, sizeof(search->mac), mac);
+        return MNL_CB_OK;
+}
+
 json_t *inspect_ping_offline_nodes(const struct inspection *in)
 {
         json_t *offline = json_object_get(in->request, "offline"), *answering = json_object(), *address;
@@ -249,8 +335,12 @@ json_t *inspect_ping_offline_nodes(const struct inspection *in)
 
         json_object_foreach(offline, node, address)
         {
-                if (ip_parse(json_string_value(address), &ip) == 0 && answers_ping(&ip))
-                        json_object_set_new(answering, node, json_true());
+                struct neighbor_search search = {.ip = json_string_value(address)};
+                if (ip_parse(search.ip, &ip) != 0 || !answers_ping(&ip))
+                        continue;
+                (void)inspect_netlink_dump(NETLINK_ROUTE, RTM_GETNEIGH, &(struct ndmsg){0},
+                                           sizeof(struct ndmsg), on_neighbor, &search);
+                json_object_set_new(answering, node, json_string(search.mac));
         }
         return answering;
 }

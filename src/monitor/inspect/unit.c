@@ -3,55 +3,29 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/child/run.h"
+#include "base/system/libsystemd.h"
 #include "base/text.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <grp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <systemd/sd-bus.h>
 #include <unistd.h>
 
 #define SYSTEMD_NAME    "org.freedesktop.systemd1"
 #define SYSTEMD_ANALYZE "/usr/bin/systemd-analyze"
 #define CONDITIONS_MAX  32
 
-/* clang-format off */
-#define SYMBOLS(X) \
-        X(sd_bus_open_system) \
-        X(sd_bus_call_method) \
-        X(sd_bus_path_encode) \
-        X(sd_bus_message_peek_type) \
-        X(sd_bus_message_read_basic) \
-        X(sd_bus_message_enter_container) \
-        X(sd_bus_message_exit_container) \
-        X(sd_bus_message_unref)
-/* clang-format on */
+static struct libsystemd lib;
 
-static struct {
-/* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is the name that is declared. */
-#define X(name) typeof(name) *name;
-        SYMBOLS(X)
-#undef X
-} lib;
-
-/* libsystemd is loaded on demand, because haven also runs on machines without it. */
 static sd_bus *get_bus(void)
 {
         static sd_bus *bus;
         static bool tried;
 
-        if (tried)
-                return bus;
+        if (!tried && libsystemd_has_manager() && libsystemd_load(&lib) == 0)
+                (void)libsystemd_open_bus(&lib, &bus);
         tried = true;
-        void *handle = dlopen("libsystemd.so.0", RTLD_LAZY | RTLD_LOCAL);
-        bool complete = handle;
-#define X(name) complete = complete && (lib.name = (typeof(lib.name))dlsym(handle, #name));
-        SYMBOLS(X)
-#undef X
-        if (!complete || lib.sd_bus_open_system(&bus) < 0)
-                bus = NULL;
         return bus;
 }
 
@@ -88,7 +62,7 @@ static json_t *read_value(sd_bus_message *m)
 }
 
 /* Returns one property of a unit, or a list of pairs with all of them if `name` is NULL. */
-static json_t *query_unit(const char *unit, const char *name)
+static json_t *query_unit(const char *unit, const char *interface, const char *name)
 {
         sd_bus *bus = get_bus();
         sd_bus_message *reply = NULL;
@@ -98,7 +72,7 @@ static json_t *query_unit(const char *unit, const char *name)
                 return NULL;
         int error = lib.sd_bus_call_method(bus, SYSTEMD_NAME, path, "org.freedesktop.DBus.Properties",
                                            name ? "Get" : "GetAll", NULL, &reply, name ? "ss" : "s",
-                                           name ? SYSTEMD_NAME ".Unit" : "", name);
+                                           interface, name);
         json_t *value = error < 0 ? NULL : read_value(reply);
         lib.sd_bus_message_unref(reply);
         free(path);
@@ -107,7 +81,7 @@ static json_t *query_unit(const char *unit, const char *name)
 
 static const char *query_state(const char *unit, const char *name, char text[static 32])
 {
-        json_t *value = query_unit(unit, name);
+        json_t *value = query_unit(unit, SYSTEMD_NAME ".Unit", name);
 
         text_copy(text, 32, json_is_string(value) ? json_string_value(value) : "");
         json_decref(value);
@@ -119,6 +93,15 @@ const char *unit_file_state(const char *name)
         static char text[32];
 
         return query_state(name, "UnitFileState", text);
+}
+
+json_t *unit_command_line(const char *name)
+{
+        json_t *commands = query_unit(name, SYSTEMD_NAME ".Service", "ExecStart");
+        json_t *words = json_incref(json_array_get(json_array_get(commands, 0), 1));
+
+        json_decref(commands);
+        return words;
 }
 
 static const char *string_at(const json_t *array, size_t i)
@@ -182,7 +165,7 @@ static void append_expanded(json_t *argv, const char *word, const json_t *enviro
 
 static void load_unit(struct program *p, const char *name)
 {
-        json_t *pairs = query_unit(name, NULL);
+        json_t *pairs = query_unit(name, "", NULL);
 
         p->unit = json_object();
         for (size_t i = 0; i < json_array_size(pairs); i++)
@@ -205,6 +188,8 @@ void program_load(struct program *p)
         p->object = json_get_string(p->settings, "object");
         p->argv = json_array();
         p->environment = json_object();
+        p->paths = json_object();
+        p->backends = json_object();
         text_copy(p->cgroup, sizeof(p->cgroup), json_get_string(p->settings, "cgroup"));
         if (unit[0])
                 load_unit(p, unit);
@@ -226,18 +211,23 @@ void program_free(struct program *p)
         json_decref(p->unit);
         json_decref(p->argv);
         json_decref(p->environment);
+        json_decref(p->paths);
+        json_decref(p->backends);
 }
 
 /* --- Obstacles to a start --- */
 
-/* Returns whether something that runs before the unit's program might create files. */
-static bool has_preparation(const struct program *p)
+bool program_is_prepared(const struct program *p)
 {
-        static const char *const lists[] = {"ExecStartPre", "RuntimeDirectory", "StateDirectory",
-                                            "CacheDirectory", "LogsDirectory"};
+        static const char *const lists[] = {"RuntimeDirectory", "StateDirectory", "CacheDirectory",
+                                            "LogsDirectory"};
         static const char *const dependencies[] = {"Requires", "Wants", "BindsTo"};
-        bool found = json_get_bool(p->settings, "after_program");
+        const json_t *commands = json_object_get(p->unit, "ExecStartPre");
+        bool found = json_get_bool(p->settings, "after_program") || json_get_bool(p->settings, "after_mount");
 
+        /* If the program itself runs first, it only tests its configuration. */
+        for (size_t i = 0; i < json_array_size(commands); i++)
+                found |= strcmp(string_at(json_array_get(commands, i), 0), string_at(p->argv, 0)) != 0;
         for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
                 found |= json_array_size(json_object_get(p->unit, lists[i])) > 0;
         for (size_t i = 0; i < ARRAY_SIZE(dependencies); i++) {
@@ -259,7 +249,7 @@ static bool is_settled(const struct inspection *in, const struct program *p, con
         if (path[0] != '/' || inspect_is_provided(in, path) || strncmp(path, "/dev/", 5) == 0 ||
             (json_get_bool(p->settings, "after_mount") && lstat(path, &st) == 0 && S_ISLNK(st.st_mode)))
                 return false;
-        return strncmp(path, "/etc/", 5) == 0 || strncmp(path, "/usr/", 5) == 0 || !has_preparation(p);
+        return strncmp(path, "/etc/", 5) == 0 || strncmp(path, "/usr/", 5) == 0 || !program_is_prepared(p);
 }
 
 static void require_path(struct inspection *in, const struct program *p, const char *setting,

@@ -34,6 +34,11 @@ void address_set_role(struct address *a, const struct address_role *role)
         a->role = *role;
 }
 
+struct mac address_conflicting_mac(const struct address *a)
+{
+        return a->conflict.mac;
+}
+
 void conflict_queue_probe(struct address *a, instant now)
 {
         struct conflict_check *c = &a->conflict;

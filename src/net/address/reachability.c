@@ -292,6 +292,7 @@ void address_get_problems(const struct address *a, struct address_problems *ret_
 
         ret_findings->conflict[0] = ret_findings->unverified[0] = ret_findings->off_subnet[0] = '\0';
         ret_findings->unannounced[0] = ret_findings->exposed_copy[0] = '\0';
+        ret_findings->conflicting_node = a->role.silent_node;
         if (link && link->infiniband)
                 text_format(
                         ret_findings->unannounced, REACHABILITY_TEXT_SIZE,

@@ -6,6 +6,7 @@
  * the neighbors, and calls reachability_send_probes(). */
 #pragma once
 
+#include "net/address/mac.h"
 #include "net/address/vip.h"
 
 #define REACHABILITY_NODES_MAX 64
@@ -47,13 +48,15 @@ struct address_role {
          * case the address is not checked. */
         uint64_t group;
         enum address_holder holder;
-        struct ip peer; /* For HOLDER_PEER, the active node's own address on this network. */
+        struct ip peer;       /* For HOLDER_PEER, the active node's own address on this network. */
+        char silent_node[32]; /* The offline node that is the host of address_conflicting_mac(), or "". */
 };
 
 /* The problems that the periodic checks have found for an address. Each member is a description, or "" if
  * there is no such problem. */
 struct address_problems {
         char conflict[REACHABILITY_TEXT_SIZE]; /* Another host replies for the address. */
+        const char *conflicting_node;          /* The name of that host if it is a node, or "". */
         /* The gateway or a `verify` host is reachable, but does not answer requests from the virtual IP. */
         char unverified[REACHABILITY_TEXT_SIZE];
         /* The address is outside all subnets of its interface, and has neither a default route of its own nor
@@ -72,6 +75,8 @@ void address_set_isolation_callback(struct address *a, address_isolation_fn *on_
 /* Turns all duplicate address detection off or on. */
 void address_set_skip_probe(struct address *a, bool skip);
 void address_set_role(struct address *a, const struct address_role *role);
+/* Returns the MAC address of the last other host that has replied for the address. */
+struct mac address_conflicting_mac(const struct address *a);
 void address_get_problems(const struct address *a, struct address_problems *ret_findings);
 
 /* Reads the replies to the requests that reachability_send_probes() sent. Returns the list of neighbors,

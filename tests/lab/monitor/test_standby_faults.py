@@ -45,6 +45,13 @@ def wait_cause(c, code, text, **members):
     return listed(c.wait_status(listed, "%s names %r" % (code, text), None, DETECTION))[0]
 
 
+def inspect(machine, **request):
+    """Runs haven-inspect without havend, and returns its findings."""
+    reply = machine.run("sh", "-c", os.path.join(build(), "bin", "haven-inspect") + " 3>&1",
+                        input=json.dumps({"self": machine.name, **request})).stdout
+    return json.loads(reply)["findings"]
+
+
 def recorder(lab):
     """Returns an alert section with the default events, and a function that returns its notifications."""
     log, script = os.path.join(lab.directory, "alerts"), os.path.join(lab.directory, "alert")
@@ -181,6 +188,8 @@ def test_the_remedy_names_a_blocked_heartbeat_port(cluster):
     c.machine("beta").run("sh", "-c", NFT % ("input", "udp dport 694 drop; udp sport 694 drop;"))
     c.wait_status(lambda s: "open UDP port 694" in json.dumps(problems(s, "node-offline")), "the remedy names the port", ["beta"],
                   DETECTION)
+    c.wait_status(lambda s: "that host is the node alpha" in json.dumps(problems(s, "address-conflict")), "the remedy names the node",
+                  ["beta"], DETECTION)
 
 
 def test_an_alert_reports_real_servers_by_default(lab, farm):  # noqa: F811
@@ -199,17 +208,20 @@ def test_an_alert_reports_real_servers_by_default(lab, farm):  # noqa: F811
     assert count("down", "real-server-down") == 1 and not count("problem", "real-server-down")
 
 
-def test_a_recorded_description_is_understood(lab, cluster):
+@pytest.mark.parametrize("sample, more", [
+    ("description-1.json", set()),
+    ("description-2.json", {("network-differs", "interface front"), ("network-differs", "table 177"),
+                            ("service-file-differs", "file /srv/shop")})], ids=["1", "2"])
+def test_a_recorded_description_is_understood(lab, cluster, sample, more):
     alpha = cluster(service=None).machine("alpha")
     alpha.run("sysctl", "-qw", "net.ipv4.ip_forward=0")
+    alpha.run("ip", "rule", "add", "iif", "back", "lookup", "177")
     alpha.start("other", "/usr/bin/python3", "-m", "http.server", "80")
     wait_for(lambda: ":80 " in alpha.run("ss", "-ltn").stdout, 30, "the other server listens")
-    with open(os.path.join(os.path.dirname(__file__), "description-1.json"), encoding="ascii") as f:
+    with open(os.path.join(os.path.dirname(__file__), sample), encoding="ascii") as f:
         peers = {"beta": {"address": "10.77.0.2", "description": f.read()}}
     web = {"name": "web", "owner": "beta", "is_standby": True, "nodes": ["alpha", "beta"], "programs": [{"object": "process app"}]}
-    reply = alpha.run("sh", "-c", os.path.join(build(), "bin", "haven-inspect") + " 3>&1",
-                      input=json.dumps({"self": "alpha", "peers": peers, "groups": [web]})).stdout
-    found = {(finding["code"], finding["object"]) for finding in json.loads(reply)["findings"]}
+    found = {(finding["code"], finding["object"]) for finding in inspect(alpha, peers=peers, groups=[web])}
     assert found == {("config-file-invalid", "node alpha"), ("port-in-use", "process app"), ("port-filtered", "port 80"),
                      ("route-missing", "route 10.9.0.0/16"), ("forwarding-differs", "setting net.ipv4.ip_forward"),
-                     ("mount-differs", "mount /srv/uploads")}
+                     ("mount-differs", "mount /srv/uploads")} | more

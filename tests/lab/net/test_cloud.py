@@ -46,7 +46,7 @@ def test_the_address_follows_the_group(lab, cluster, provider):
     wait_healthy(c)
     assert re.fullmatch(r"the provider routes it to this node \(.+\), read \d+ s ago", s.address("alpha")["text"])
     untested = provider in ("aws-private", "openstack-floating")
-    assert ("the provider's write permission" in str(s.group("alpha"))) == untested
+    assert ("the provider's permissions and limits" in str(s.group("alpha"))) == untested
 
     cloud.move_time = 0.5
     moved = now()

@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "config/node_overrides.h"
+#include "daemon/core/problems/inspection.h"
 #include "net/address/reachability.h"
 #include "resource/types/address/address_provider.h"
 
@@ -244,6 +245,8 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                          * cannot tell whether a reply for the virtual IP comes from the active node or from a
                          * conflicting host, and leaves that check to the active node. */
                         role.holder = HOLDER_UNKNOWN;
+                text_copy(role.silent_node, sizeof(role.silent_node),
+                          core_inspection_find_silent_node(core, address_conflicting_mac(a)));
                 address_set_role(a, &role);
                 if (bit && !r->stopped && !address_has_carrier(a))
                         add_interface_fault(faults, r, a, bit, holder == HOLDER_SELF);

@@ -6,11 +6,11 @@
 #include "base/child/environment.h"
 #include "base/io.h"
 #include "base/problem/readiness.h"
+#include "base/system/libsystemd.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <signal.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -34,7 +34,6 @@ struct inspector {
         struct readiness_check readiness;
         struct child *child;
         int request_fd, reply_fd;
-        bool named_by_hostname;
         uint32_t situation; /* digest of the groups' owners and the online nodes; a change causes a run */
         instant repeat_at;
         span clock_offset[NODES_MAX];
@@ -63,7 +62,7 @@ static const struct problem_type service_test_failed = {
 static const struct problem_type service_test_unknown = {
         .code = "service-test-unknown",
         .severity = SEVERITY_WARNING,
-        .remedy = "run the test on that node yourself, or correct the resource's 'test' setting",
+        .remedy = "install the program of the test on that node, or set 'test' in the resource",
 };
 
 /* Manual: On a standby node, another program listens on a port that a service or process uses on the active
@@ -83,12 +82,13 @@ static const struct problem_type ipv6_disabled = {
         .remedy = "set net.ipv6.conf.all.disable_ipv6 = 0 on that node, also in /etc/sysctl.d",
 };
 
-/* Manual: A configuration file of a service or process differs between a standby and the active node. */
+/* Manual: A configuration file of a service or process differs between a standby and the active node, or a
+ * path that the configuration names is missing, full or less accessible on the standby. */
 static const struct problem_type service_file_differs = {
         .code = "service-file-differs",
         .severity = SEVERITY_WARNING,
         .delay_s = COMPARISON_DELAY_S,
-        .remedy = "make the file equal on both nodes",
+        .remedy = "make the path equal on both nodes",
 };
 
 /* Manual: A node's firewall blocks a TCP port of a group, although another node's firewall admits it. */
@@ -97,6 +97,47 @@ static const struct problem_type port_filtered = {
         .severity = SEVERITY_WARNING,
         .delay_s = COMPARISON_DELAY_S,
         .remedy = "open the port in the firewall of that node",
+};
+
+/* Manual: A node's firewall blocks the TCP port on which `haven apply` reaches it. */
+static const struct problem_type admin_port_filtered = {
+        .code = "admin-port-filtered",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 20,
+        .remedy = "open the port for the other nodes, or set 'apply = no' in the cluster section",
+};
+
+/* Manual: The nftables rules of a standby differ from those of the active node. */
+static const struct problem_type firewall_differs = {
+        .code = "firewall-differs",
+        .severity = SEVERITY_WARNING,
+        .delay_s = COMPARISON_DELAY_S,
+        .remedy = "load the same rules on both nodes",
+};
+
+/* Manual: A standby cannot reach a server that a service's configuration names, although the active node can. */
+static const struct problem_type backend_unreachable = {
+        .code = "backend-unreachable",
+        .severity = SEVERITY_WARNING,
+        .delay_s = COMPARISON_DELAY_S,
+        .remedy = "check the name resolution, the routes and the firewalls between that node and the server",
+};
+
+/* Manual: An interface, a gateway, a routing rule, a permanent neighbor entry or a network limit of a standby
+ * differs from that of the active node. */
+static const struct problem_type network_differs = {
+        .code = "network-differs",
+        .severity = SEVERITY_WARNING,
+        .delay_s = COMPARISON_DELAY_S,
+        .remedy = "make the network configuration equal on both nodes",
+};
+
+/* Manual: A part of the [comparison](#comparison-with-the-other-nodes) cannot be done on a node. */
+static const struct problem_type inspection_incomplete = {
+        .code = "inspection-incomplete",
+        .severity = SEVERITY_WARNING,
+        .delay_s = COMPARISON_DELAY_S,
+        .remedy = "remove the cause, or compare that part of the nodes yourself",
 };
 
 /* Manual: A node lacks a default route or a static route that another node has. */
@@ -177,12 +218,12 @@ static const struct problem_type *const finding_types[] = {
         &unit_cannot_start,      &service_test_failed,  &service_test_unknown, &port_in_use,
         &ipv6_disabled,          &service_file_differs, &port_filtered,        &route_missing,
         &forwarding_differs,     &mount_differs,        &config_file_invalid,  &config_file_pending,
-        &havend_would_not_start, &havend_not_enabled};
+        &havend_would_not_start, &havend_not_enabled,   &admin_port_filtered,  &firewall_differs,
+        &backend_unreachable,    &network_differs,      &inspection_incomplete};
 
 int core_inspection_open(struct core *core)
 {
         struct inspector *in = calloc(1, sizeof(*in));
-        char host[HOST_NAME_MAX + 1] = "";
 
         if (!in)
                 return -ENOMEM;
@@ -192,8 +233,6 @@ int core_inspection_open(struct core *core)
                                                  .retry_interval = INTERVAL,
                                                  .expected_duration = span_s(20)};
         in->repeat_at = INSTANT_NEVER;
-        in->named_by_hostname = gethostname(host, sizeof(host) - 1) == 0 &&
-                                config_find_node_by_hostname(core->config, host) == core->self;
         in->descriptions = transfer_new(randombytes_random());
         return in->descriptions ? 0 : -ENOMEM;
 }
@@ -339,10 +378,15 @@ static void on_inspection_exit(void *user, int status)
 static int start_inspection(struct core *core, instant now)
 {
         struct inspector *in = core->inspector;
-        json_t *request = core_build_inspection_request(core, in->descriptions, in->named_by_hostname, now);
+        json_t *request = core_build_inspection_request(core, in->descriptions, now);
         char *text = json_dumps(request, JSON_COMPACT), program[PATH_SIZE];
+        const char *bus = secure_getenv(SYSTEMD_BUS_VARIABLE);
+        char variable[PATH_SIZE],
+                *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", bus ? variable : NULL, NULL};
         int error = text ? path_find_program("haven-inspect", program) : -ENOMEM;
 
+        if (bus)
+                text_format(variable, sizeof(variable), "%s=%s", SYSTEMD_BUS_VARIABLE, bus);
         in->request_fd = memfd_create("request", MFD_CLOEXEC);
         in->reply_fd = memfd_create("reply", MFD_CLOEXEC);
         if (!error)
@@ -352,7 +396,7 @@ static int start_inspection(struct core *core, instant now)
         if (!error)
                 error = child_start(&(struct child_setup){.loop = core->loop,
                                                           .argv = (char *[]){program, NULL},
-                                                          .environment = CHILD_DEFAULT_ENVIRONMENT,
+                                                          .environment = environment,
                                                           .stdin_fd = in->request_fd,
                                                           .extra_fd = in->reply_fd,
                                                           .on_exit = on_inspection_exit,
@@ -402,8 +446,19 @@ static void schedule_inspection(struct core *core, const struct problem_sink *to
 
 bool core_inspection_node_answers_ping(const struct core *core, int node)
 {
-        return json_get_bool(json_object_get(core->inspector->reply, "answering"),
-                             core->config->node[node].name);
+        return json_object_get(json_object_get(core->inspector->reply, "answering"),
+                               core->config->node[node].name);
+}
+
+const char *core_inspection_find_silent_node(const struct core *core, struct mac mac)
+{
+        const json_t *answering = json_object_get(core->inspector->reply, "answering");
+        char text[MAC_TEXT_SIZE];
+
+        for (size_t i = 0; answering && i < core->config->node_count; i++)
+                if (json_has_string(answering, core->config->node[i].name, mac_format(mac, text)))
+                        return core->config->node[i].name;
+        return "";
 }
 
 /* Returns whether a problem was raised. */
@@ -424,10 +479,9 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         struct problem *p = problem_raise(&about, type, "%s", json_get_string(finding, "cause"));
         p->confirmed &= repeated;
         if (type->delay_s == COMPARISON_DELAY_S)
-                problem_set_remedy(
-                        p,
-                        "%s; if the difference is intended, add \"%s %s\" to the cluster's 'accept' setting",
-                        type->remedy, type->code, about.object + strcspn(about.object, " ") + 1);
+                problem_set_remedy(p,
+                                   "%s; if this is intended, add \"%s %s\" to the cluster's 'accept' setting",
+                                   type->remedy, type->code, about.object + strcspn(about.object, " ") + 1);
         return true;
 }
 

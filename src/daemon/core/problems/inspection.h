@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/problem/transfer.h"
 #include "daemon/core/core.h"
+#include "net/address/mac.h"
 
 /* Returns 0 or -ENOMEM. */
 int core_inspection_open(struct core *core);
@@ -16,6 +17,8 @@ void core_inspection_reset_peer(struct core *core, int node);
 bool core_inspection_write(struct core *core, int node, struct writer *w);
 void core_inspection_read(struct core *core, int node, struct reader *r);
 bool core_inspection_node_answers_ping(const struct core *core, int node);
+/* Returns the name of the node that has this MAC address and answers a ping, but sends no heartbeats; or "". */
+const char *core_inspection_find_silent_node(const struct core *core, struct mac mac);
 
 /* inspection_request.c */
 /* Returns the node on which the group is running, or -1. */
@@ -24,7 +27,7 @@ int core_group_running_node(const struct core *core, int group, instant now);
 bool core_is_standby_for(const struct core *core, int group);
 /* Returns the request for haven-inspect. `descriptions` has those of the other nodes. */
 json_t *core_build_inspection_request(const struct core *core, const struct transfer *descriptions,
-                                      bool named_by_hostname, instant now);
+                                      instant now);
 
 /* standby_checks.c */
 /* The group's health checks that this node runs as a standby. */

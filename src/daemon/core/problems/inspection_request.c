@@ -3,6 +3,7 @@
 
 #include "api/view_json.h"
 #include "base/text.h"
+#include "config/node_overrides.h"
 #include "config/resource_type.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/engine/exec/cgroup.h"
@@ -56,6 +57,8 @@ static json_t *program_to_json(const struct core *core, const struct config_grou
         if (r->kind == RESOURCE_SERVICE)
                 return json_pack("{s:s, s:s, s:o*}", "object", object, "unit", r->service.unit, "test",
                                  strings_to_json(r->service.test));
+        if (resource_kind_is_database(r->kind))
+                return json_pack("{s:s, s:o}", "object", object, "data", view_json_string(r->database.data));
         if (root[0])
                 resource_cgroup_path(root, g->name, r->name, cgroup);
         return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o*, s:o*}", "object", object, "cgroup", cgroup, "user",
@@ -72,7 +75,9 @@ static json_t *programs_to_json(const struct core *core, const struct config_gro
         char path[PATH_MAX];
 
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
-                if ((r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS) && !r->stopped) {
+                if ((r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS ||
+                     resource_kind_is_database(r->kind)) &&
+                    !r->stopped) {
                         json_t *program = program_to_json(core, g, r);
                         json_object_set_new(program, "optional", json_boolean(r->optional));
                         json_object_set_new(program, "after_mount", json_boolean(after_mount));
@@ -96,6 +101,16 @@ static const char *find_ipv6_interface(const struct config_group *g)
         return "";
 }
 
+/* A script or agent might add routes, rules and mounts, or start servers, while its group runs. */
+static bool has_scripts(const struct config_group *g)
+{
+        bool found = g->notify;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                found |= g->resource[i].kind == RESOURCE_SCRIPT || g->resource[i].kind == RESOURCE_OCF;
+        return found;
+}
+
 static json_t *group_to_json(const struct core *core, int group, instant now)
 {
         const struct config *c = core->config;
@@ -108,10 +123,10 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
         for (size_t i = 0; i < c->group_count; i++)
                 if (core->settings->group[group].apart >> i & 1)
                         json_array_append_new(apart, json_string(c->group[i].name));
-        return json_pack("{s:s, s:s, s:b, s:o, s:o, s:s, s:o}", "name", g->name, "owner",
+        return json_pack("{s:s, s:s, s:b, s:o, s:o, s:s, s:b, s:o}", "name", g->name, "owner",
                          owner < 0 ? "" : c->node[owner].name, "is_standby", core_is_standby_for(core, group),
-                         "nodes", nodes, "apart", apart, "ipv6", find_ipv6_interface(g), "programs",
-                         programs_to_json(core, g));
+                         "nodes", nodes, "apart", apart, "ipv6", find_ipv6_interface(g), "has_scripts",
+                         has_scripts(g), "programs", programs_to_json(core, g));
 }
 
 /* Returns the node's address on the network of a virtual IP, where clients would reach it, or else its first
@@ -131,35 +146,62 @@ static json_t *node_address_to_json(const struct config *c, int node)
         return found && !ip_is_link_local(found) ? json_string(ip_format(found, text)) : NULL;
 }
 
-/* Returns NULL unless the node shares a group with this one. A script or agent might add routes and mounts while
- * its group runs. */
+/* Appends the node's addresses on the heartbeat links. */
+static json_t *append_link_addresses(json_t *list, const struct config *c, int node)
+{
+        char text[IP_TEXT_SIZE];
+
+        for (int link = 0; link < (int)c->link_count; link++) {
+                const struct ip *ip = config_link_local_ip(c, link, node);
+                if (ip && !ip_is_link_local(ip))
+                        json_array_append_new(list, json_string(ip_format(ip, text)));
+        }
+        return list;
+}
+
+/* Returns NULL unless the node shares a group with this one. */
 static json_t *peer_to_json(const struct core *core, int node, const uint8_t *description, instant now)
 {
         const struct config *c = core->config;
-        bool shares = false, has_scripts = false;
+        bool shares = false, runs_scripts = false;
 
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
                 shares |= is_member(g, node) && is_member(g, core->self);
-                for (size_t k = 0; k < g->resource_count; k++)
-                        has_scripts |= (g->resource[k].kind == RESOURCE_SCRIPT ||
-                                        g->resource[k].kind == RESOURCE_OCF) &&
-                                       core_group_running_node(core, (int)i, now) == node;
+                runs_scripts |= has_scripts(g) && core_group_running_node(core, (int)i, now) == node;
         }
-        return shares ? json_pack("{s:o*, s:o*, s:b}", "address", node_address_to_json(c, node),
-                                  "description", description ? json_string((const char *)description) : NULL,
-                                  "has_scripts", has_scripts)
+        return shares ? json_pack("{s:o*, s:o, s:o*, s:b}", "address", node_address_to_json(c, node), "links",
+                                  append_link_addresses(json_array(), c, node), "description",
+                                  description ? json_string((const char *)description) : NULL, "has_scripts",
+                                  runs_scripts)
                       : NULL;
 }
 
-static json_t *boot_to_json(const struct core *core, bool named_by_hostname)
+static void add_addresses(json_t *request, const struct config *c)
+{
+        json_t *addresses = json_array(), *virtual = json_array();
+        char text[IP_TEXT_SIZE];
+
+        for (int i = 0; i < (int)c->node_count; i++)
+                if (c->node[i].name[0])
+                        append_link_addresses(addresses, c, i);
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                        if (r->kind == RESOURCE_ADDRESS)
+                                json_array_append_new(virtual, json_string(ip_format(&r->address.ip, text)));
+        json_object_set_new(request, "addresses", addresses);
+        json_object_set_new(request, "virtual", virtual);
+        json_object_set_new(request, "admin_port",
+                            json_integer(c->apply == APPLY_NO ? 0 : config_admin_port(c)));
+}
+
+static json_t *boot_to_json(const struct core *core)
 {
         char digest[24], running[PATH_SIZE], copy[PATH_SIZE], deadline[PATH_SIZE];
 
         text_format(digest, sizeof(digest), "%llx", (unsigned long long)core->config->digest);
-        json_t *boot =
-                json_pack("{s:o, s:s, s:b, s:i}", "config", view_json_string(core->options.config), "digest",
-                          digest, "by_hostname", named_by_hostname, "havend", (int)getppid());
+        json_t *boot = json_pack("{s:o, s:s, s:i}", "config", view_json_string(core->options.config),
+                                 "digest", digest, "havend", (int)getppid());
         if (!core->rollback_config && path_join(core->options.run_dir, PATH_APPLY_DEADLINE, deadline) == 0 &&
             access(deadline, F_OK) == -1 &&
             path_join(core->options.run_dir, PATH_RUNNING_CONFIG, running) == 0 &&
@@ -171,7 +213,7 @@ static json_t *boot_to_json(const struct core *core, bool named_by_hostname)
 }
 
 json_t *core_build_inspection_request(const struct core *core, const struct transfer *descriptions,
-                                      bool named_by_hostname, instant now)
+                                      instant now)
 {
         const struct config *c = core->config;
         json_t *groups = json_array(), *provided = json_array(), *peers = json_object(),
@@ -197,7 +239,9 @@ json_t *core_build_inspection_request(const struct core *core, const struct tran
                 else if (i != core->self && c->node[i].name[0])
                         json_object_set_new(offline, c->node[i].name, node_address_to_json(c, i));
         }
-        return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "self", c->node[core->self].name, "secret",
-                         core->data_secret, "boot", boot_to_json(core, named_by_hostname), "provided",
-                         provided, "offline", offline, "peers", peers, "groups", groups);
+        json_t *request = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "self", c->node[core->self].name,
+                                    "secret", core->data_secret, "boot", boot_to_json(core), "provided",
+                                    provided, "offline", offline, "peers", peers, "groups", groups);
+        add_addresses(request, c);
+        return request;
 }

@@ -367,9 +367,9 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
                 else if (r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_OCF)
                         what = "any devices and files";
                 else if (r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS)
-                        what = r->warm ? NULL : "the start";
+                        what = "the start";
                 else if (!config_provider_can_test_access(config_as_address(r)->provider.type))
-                        what = "the provider's write permission";
+                        what = "the provider's permissions and limits";
                 if (what)
                         add_unverified_condition(s, what, config_resource_type_name(r->kind), r->name);
         }

@@ -475,8 +475,13 @@ static void vip_resource_report_problems(struct resource *r, const struct proble
                 problem_raise(to, &address_on_standby, "%s", found.exposed_copy);
         /* All nodes see the same conflict, so report it for the whole cluster instead of for this node. */
         cluster.node = "";
-        if (found.conflict[0])
-                problem_raise(&cluster, &address_conflict, "%s", found.conflict);
+        struct problem *conflict =
+                found.conflict[0] ? problem_raise(&cluster, &address_conflict, "%s", found.conflict) : NULL;
+        if (conflict && found.conflicting_node[0])
+                problem_set_remedy(
+                        conflict,
+                        "that host is the node %s, which may be serving clients; leave the address there, and restore the heartbeats",
+                        found.conflicting_node);
         if (found.unverified[0])
                 raise_network_problem(r, to, &address_unverified, found.unverified);
         if (found.unannounced[0])

@@ -68,6 +68,17 @@ static void compare_settings(const PGresult *ours, const PGresult *theirs, struc
         }
 }
 
+/* haven's own session overrides this setting, so the replica's value is taken from its files. */
+static void compare_read_only(struct data_context *d, const PGresult *theirs, struct pg_name_list *names)
+{
+        static const char name[] = "default_transaction_read_only";
+        int k = find_row(theirs, name);
+
+        if (k != -1 && !pg_conf_is_on(pg_get_string(theirs, k, 1)) &&
+            pg_conf_is_on(pg_conf_value(&pg_get_engine(d)->files.conf, name, "off")))
+                pg_name_list_add(names, "default_transaction_read_only (on here, off there)");
+}
+
 static void compare_extensions(const PGresult *ours, const PGresult *theirs, struct pg_name_list *names)
 {
         char text[160];
@@ -95,6 +106,7 @@ static void report_differences(struct data_context *d, const struct config_snaps
                 pg_name_list_add(&names, text);
         compare_extensions(ours->extensions, theirs->extensions, &names);
         compare_settings(ours->settings, theirs->settings, &names);
+        compare_read_only(d, theirs->settings, &names);
         if (names.text[0] == '\0')
                 pg_clear_warning(d, PG_WARN_CONFIG_MISMATCH);
         else

@@ -1,0 +1,233 @@
+/* Compares the files and directories that a program's configuration names, such as a document root or a log
+ * directory. The owner describes those that exist there, and a standby reports what it lacks. Contents are not
+ * compared, because they often differ on purpose. */
+#include "monitor/inspect/inspect.h"
+
+#include "base/system/mount_table.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <grp.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+
+#define PATHS_MAX 150 /* for each program */
+/* A newer file might not have been deployed on all nodes yet. */
+#define ENTRY_AGE_MIN_S 60
+
+/* An administrator installs the files below these directories. Elsewhere, programs create them. */
+static const char *const installed_trees[] = {"/etc", "/usr", "/opt", "/srv", "/home", "/var/www"};
+static const char *const working_trees[] = {"/var", "/run", "/tmp", "/data", "/mnt"};
+
+static bool is_within_any(const char *path, const char *const *trees, size_t count)
+{
+        for (size_t i = 0; i < count; i++)
+                if (mount_path_is_within(path, trees[i]))
+                        return true;
+        return false;
+}
+
+static bool is_installed(const char *path)
+{
+        return is_within_any(path, installed_trees, ARRAY_SIZE(installed_trees));
+}
+
+/* Returns "full", "read-only", "empty" or "". */
+static const char *get_condition(const char *path, const struct stat *st)
+{
+        struct statvfs fs;
+
+        if (!S_ISDIR(st->st_mode))
+                return S_ISREG(st->st_mode) && st->st_size == 0 ? "empty" : "";
+        if (is_installed(path) || statvfs(path, &fs) == -1)
+                return "";
+        if (fs.f_flag & ST_RDONLY)
+                return "read-only";
+        return (fs.f_blocks && !fs.f_bavail) || (fs.f_files && !fs.f_favail) ? "full" : "";
+}
+
+/* Nodes can number their users differently, so names are compared. */
+static json_t *describe_path(const char *path, const struct stat *st)
+{
+        const struct passwd *user = st->st_uid ? getpwuid(st->st_uid) : NULL;
+        const struct group *group = st->st_gid ? getgrgid(st->st_gid) : NULL;
+        const char *user_name = st->st_uid ? "unknown" : "root",
+                   *group_name = st->st_gid ? "unknown" : "root";
+
+        return json_pack("{s:i, s:s, s:s, s:s}", "mode", (int)st->st_mode, "user",
+                         user ? user->pw_name : user_name, "group", group ? group->gr_name : group_name,
+                         "condition", get_condition(path, st));
+}
+
+/* --- The owner --- */
+
+struct path_set {
+        const struct inspection *in;
+        const struct program *program;
+        json_t *paths; /* {PATH: description} */
+};
+
+/* Returns whether the path is on the same file system as the top-level directory that contains it. */
+static bool is_on_system_disk(const char *path, const struct stat *st)
+{
+        char top[NAME_MAX + 2];
+        struct stat parent;
+
+        text_format(top, sizeof(top), "%.*s", (int)strcspn(path + 1, "/") + 1, path);
+        return stat(top, &parent) == 0 && parent.st_dev == st->st_dev;
+}
+
+/* Returns false if the path does not exist, or if the group might mount it. */
+static bool examine(const struct path_set *set, const char *path, struct stat *ret_st)
+{
+        return inspect_stat(set->in, path, ret_st) &&
+               (!program_is_prepared(set->program) || is_on_system_disk(path, ret_st));
+}
+
+static void add_path(struct path_set *set, const char *path, const struct stat *st, bool is_required)
+{
+        if (json_object_size(set->paths) == PATHS_MAX || json_object_get(set->paths, path))
+                return;
+        json_t *description = describe_path(path, st);
+        json_object_set_new(description, "required", json_boolean(is_required));
+        json_object_set_new(set->paths, path, description);
+}
+
+/* Adds the path and the directories above it. Of a file that the program creates, only those are added. */
+static void add_named_path(struct path_set *set, const char *named)
+{
+        char path[PATH_MAX];
+        struct stat st;
+
+        if (!is_installed(named) && !is_within_any(named, working_trees, ARRAY_SIZE(working_trees)))
+                return;
+        text_copy(path, sizeof(path), named);
+        for (char *slash; (slash = strrchr(path, '/')); *slash = '\0')
+                if (examine(set, path, &st) && (S_ISDIR(st.st_mode) || is_installed(path)))
+                        add_path(set, path, &st, is_installed(path) || !program_is_prepared(set->program));
+}
+
+static int is_visible(const struct dirent *entry)
+{
+        return inspect_is_compared_name(entry->d_name);
+}
+
+/* Adds the entries of a directory. Of a program's working files, only the directories are added. */
+static void add_entries(struct path_set *set, const char *directory)
+{
+        bool has_content = is_installed(directory) && !json_object_get(set->program->settings, "data");
+        struct dirent **entries;
+        char path[PATH_MAX];
+        struct stat st;
+        int count = scandir(directory, &entries, is_visible, alphasort);
+
+        for (int i = 0; i < count; i++) {
+                text_format(path, sizeof(path), "%s/%s", directory, entries[i]->d_name);
+                if (i < PATHS_MAX / 3 && examine(set, path, &st) &&
+                    (has_content ? st.st_mtime <= time(NULL) - ENTRY_AGE_MIN_S : S_ISDIR(st.st_mode)))
+                        add_path(set, path, &st, has_content);
+                free(entries[i]);
+        }
+        if (count >= 0)
+                free(entries);
+}
+
+/* A path with fewer components is more likely a part of a URL, or is shared with other programs. */
+static bool is_listed(const char *path)
+{
+        const char *second = strchr(path + 1, '/');
+
+        return second && !mount_path_is_within(path, "/etc") &&
+               (strchr(second + 1, '/') || !(mount_path_is_within(path, "/usr") || !is_installed(path)));
+}
+
+static json_t *describe_paths(const struct inspection *in, const struct program *p)
+{
+        struct path_set set = {in, p, json_object()};
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(p->paths, path, unused)
+        {
+                add_named_path(&set, path);
+        }
+        json_object_foreach(p->paths, path, unused)
+        {
+                if (json_object_get(set.paths, path) && is_listed(path))
+                        add_entries(&set, path);
+        }
+        return set.paths;
+}
+
+/* --- A standby --- */
+
+/* Returns whether somebody who has access to the path on the owner might lack it here. */
+static bool has_less_access(const json_t *own, const json_t *other)
+{
+        mode_t mode = (mode_t)json_get_integer(other, "mode");
+        mode_t needed = mode & (S_ISDIR(mode) ? 0777 : 0555), everybody = mode & 07;
+        const char *user = json_get_string(other, "user"), *group = json_get_string(other, "group");
+
+        return needed & ~(mode_t)json_get_integer(own, "mode") ||
+               (strcmp(user, "root") != 0 && !json_has_string(own, "user", user) &&
+                needed >> 6 & ~everybody) ||
+               (strcmp(group, "root") != 0 && !json_has_string(own, "group", group) &&
+                needed >> 3 & 07 & ~everybody);
+}
+
+/* Returns whether a difference was reported. */
+static bool compare_path(struct inspection *in, const struct program *p, const char *path,
+                         const json_t *other)
+{
+        const char *owner = json_get_string(p->group, "owner");
+        char object[PATH_MAX];
+        struct stat st;
+
+        text_format(object, sizeof(object), "file %s", path);
+        if (!inspect_stat(in, path, &st)) {
+                if (json_get_bool(other, "required"))
+                        inspect_report(in, "service-file-differs", p, object,
+                                       "%s uses this path on %s, but it does not exist on %s", p->object,
+                                       owner, in->self);
+                return true;
+        }
+        json_t *own = describe_path(path, &st);
+        const char *condition = json_get_string(own, "condition");
+        bool is_unusable = condition[0] && !json_has_string(other, "condition", condition);
+        bool is_closed = has_less_access(own, other);
+        if (is_unusable)
+                inspect_report(in, "service-file-differs", p, object, "this %s of %s is %s, unlike on %s",
+                               S_ISDIR(st.st_mode) ? "directory" : "file", p->object, condition, owner);
+        else if (is_closed)
+                inspect_report(in, "service-file-differs", p, object,
+                               "this path of %s has the owner %s:%s and the mode %o, but %s:%s and %o on %s",
+                               p->object, json_get_string(own, "user"), json_get_string(own, "group"),
+                               st.st_mode & 0777, json_get_string(other, "user"),
+                               json_get_string(other, "group"),
+                               (unsigned)json_get_integer(other, "mode") & 0777, owner);
+        json_decref(own);
+        return is_unusable || is_closed;
+}
+
+void inspect_paths(struct inspection *in, const struct program *p)
+{
+        json_t *paths = inspect_program_view(in, p, "paths"), *other;
+        const char *path, *reported = NULL;
+
+        if (json_has_string(p->group, "owner", in->self)) {
+                json_object_set_new(inspect_group_member(in, p->group, "paths"), p->object,
+                                    describe_paths(in, p));
+                return;
+        }
+        /* The paths are sorted. A directory's difference stands for those of its entries. */
+        json_object_foreach(paths, path, other)
+        {
+                if (!(reported && mount_path_is_within(path, reported)) && !inspect_is_provided(in, path) &&
+                    compare_path(in, p, path, other))
+                        reported = path;
+        }
+}

@@ -1,0 +1,140 @@
+"""A standby whose files, firewall or network have drifted from those of the active node is reported."""
+import os
+import shutil
+import struct
+
+import pytest
+
+from databases_hand import missing
+from lab.haven import CALM
+from lab.health import wait_cleared, wait_healthy, wait_problem
+from lab.tools import PG_VERSION, tool
+
+from standby_setups import start_pair
+from test_standby_faults import NFT, SLEEPER, group, inspect, needs_haproxy, wait_cause
+
+pytestmark = pytest.mark.memory
+
+FULL = "mount -t tmpfs -o size=64k,mode=755 tmpfs {0}; cat /dev/zero >{0}/filler || true"
+APACHE = "LoadModule mpm_event_module /usr/lib/apache2/modules/mod_mpm_event.so\nErrorLog /dev/null\nServerName shop"
+DATA = "/var/lib/postgresql/%s/main" % PG_VERSION
+
+
+def check_reported(c, rows):
+    """Each row has a fault on beta, and the code, the object and a part of the cause of its problem. The faults are independent."""
+    for fault, *_ in rows:
+        c["beta"].sh(fault)
+    for _, code, subject, text in rows:
+        wait_cause(c, code, text, node="beta", object=subject)
+
+
+def test_the_paths_and_servers_that_nginx_names_are_compared(lab, servers):
+    check_reported(start_pair(lab, servers, "nginx"), [
+        ("chmod 600 /var/www/shop/index.html", "service-file-differs", "file /var/www/shop/index.html", "mode 600"),
+        ("rm /var/www/shop/style.css", "service-file-differs", "file /var/www/shop/style.css", "does not exist on beta"),
+        ("echo >>/etc/ssl/shop/cert.pem", "service-file-differs", "file /etc/ssl/shop/cert.pem", "differs"),
+        (FULL.format("/var/log/nginx"), "service-file-differs", "file /var/log/nginx", "is full"),
+        ("sed -i s/10.77.1.200/10.77.1.201/ /etc/hosts", "backend-unreachable", "server backend:8000", "10.77.1.201"),
+    ])
+
+
+@needs_haproxy
+def test_a_directory_and_a_rule_that_haproxy_depends_on_are_compared(lab, servers):
+    check_reported(start_pair(lab, servers, "haproxy"), [
+        ("rm -r /run/haproxy", "service-file-differs", "file /run/haproxy", "does not exist on beta"),
+        (NFT % ("output", "meta skuid haproxy drop;"), "firewall-differs", "chain inet f c", "skuid"),
+    ])
+
+
+def test_the_network_of_a_router_is_compared(lab, servers):
+    check_reported(start_pair(lab, servers, "router"), [
+        ("nft flush chain ip nat postrouting", "firewall-differs", "chain ip nat postrouting", "lacks a rule of alpha"),
+        ("sysctl -qw net.ipv4.conf.back.forwarding=0", "forwarding-differs", "interface back", "forwarding is 0"),
+        ("ip link set front mtu 1480", "network-differs", "interface front", "MTU"),
+        ("ip route replace 10.78.0.0/16 via 10.77.1.253", "network-differs", "route 10.78.0.0/16", "via 10.77.1.253"),
+        ("ip route add blackhole 10.79.0.0/16", "network-differs", "route 10.79.0.0/16", "discards"),
+        ("ip rule add iif back lookup 177", "network-differs", "table 177", "ip rule"),
+        ("ip neighbor replace 10.77.1.200 lladdr 02:00:00:00:00:01 dev back", "network-differs", "neighbor 10.77.1.200", "permanent"),
+        ("sysctl -qw net.core.somaxconn=16", "network-differs", "setting net.core.somaxconn", "allows 16"),
+    ])
+
+
+@pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "")
+def test_the_directories_and_the_read_only_setting_of_a_replica_are_compared(lab, servers):
+    check_reported(start_pair(lab, servers, "database"), [
+        ("echo default_transaction_read_only = on >>/etc/postgresql/%s/main/postgresql.conf" % PG_VERSION,
+         "data-settings-differ", "postgresql main", "default_transaction_read_only"),
+        ("chown root %s/pg_twophase" % DATA, "service-file-differs", "file %s/pg_twophase" % DATA, "owner root:"),
+    ])
+
+
+def test_what_equal_nodes_do_differently_is_not_reported(lab, servers):
+    c = start_pair(lab, servers, "nginx")
+    for name, other in (("alpha", "10.77.0.2"), ("beta", "10.77.0.1")):
+        c[name].sh("hostname >/var/www/shop/index.html; touch -d yesterday /var/www/shop/index.html\n" +
+                   NFT % ("input", "ip saddr %s counter accept; iifname \"back\" accept;" % other))
+    c["alpha"].sh("touch /var/www/shop/deployed-just-now /var/log/nginx/shop.log.1; nft add table inet f2b-table\n"
+                  "nft 'add chain inet f2b-table c { ip saddr 192.0.2.1 drop; }; add chain inet f DOCKER; add rule inet f c jump DOCKER'")
+    c["beta"].sh("chmod 664 /var/www/shop/style.css; echo >>/etc/nginx/nginx.conf")
+    wait_problem(c, "service-file-differs", object="file /etc/nginx/nginx.conf")  # shows that the comparison has run
+    status = c["alpha"].status()
+    assert len(status["problems"] + status["unconfirmed"]) == 1, status
+
+
+def test_an_inspection_that_cannot_run_is_reported(servers):
+    c = servers(units={"named": "[Service]\nExecStart=/usr/local/bin/unbound infinity\n"}, timing=CALM,
+                prepare="mkdir -p /usr/local/bin; cp /usr/bin/sleep /usr/local/bin/unbound\n"
+                        "printf '#!/bin/sh\\n' >/usr/local/bin/unbound-checkconf; chmod +x /usr/local/bin/unbound-checkconf",
+                groups=[group("dns", "service named { }")])
+    c.start(timeout=120)
+    wait_healthy(c)
+    c["beta"].sh("printf '#!/absent\\n' >/usr/local/bin/unbound-checkconf; nft add table inet f\n"
+                 "printf '#!/bin/sh\\nexit 1\\n' >/usr/local/bin/nft; chmod +x /usr/local/bin/nft")
+    wait_cause(c, "service-test-unknown", "unbound-checkconf", node="beta")
+    wait_cause(c, "inspection-incomplete", "nft", node="beta", object="inspection firewall")
+
+
+@pytest.mark.parametrize("checker, command, right, wrong", [
+    ("apache2", "/usr/sbin/apache2 -f", APACHE, "Lisen 81"),
+    ("doveconf", "/usr/sbin/dovecot -F -c", "listen = *", "Lisen {"),
+    ("named-checkconf", "/usr/sbin/named -f -c", "options { };", "Lisen { };"),
+    ("unbound-checkconf", "/usr/sbin/unbound -d -c", 'server:\n username: ""\n directory: "/"', "Lisen: 1"),
+], ids=["apache", "dovecot", "bind", "unbound"])
+def test_a_default_test_finds_a_typing_error(lab, checker, command, right, wrong):
+    if not shutil.which(checker, path="/usr/sbin:/usr/bin"):
+        pytest.skip(checker + " is not installed")
+    alpha, path = lab.add_node("alpha"), os.path.join(lab.directory, "server.conf")
+    program = {"object": "process it", "argv": command.split() + [path]}
+    for text, expected in ((right, []), (right + "\n" + wrong, ["service-test-failed"])):
+        with open(path, "w", encoding="ascii") as f:
+            f.write(text + "\n")
+        found = [f for f in inspect(alpha, groups=[{"name": "it", "is_standby": True, "programs": [program]}]) if f["group"]]
+        assert [f["code"] for f in found] == expected, found
+
+
+def test_a_wrong_clock_is_reported(cluster):
+    c = cluster(timing=CALM)
+    clock = c.machine("beta").directory + "/wallclock"
+    with open(clock, "wb") as f:
+        f.write(struct.pack("q", -7200))
+    c["beta"].wrap = ["env", "LD_PRELOAD=" + tool("wallclock.so"), "LAB_WALLCLOCK=" + clock]
+    c.start()
+    wait_cause(c, "clock-differs", "the clock of alpha is about 120 min ahead of that of beta")
+
+
+def test_a_changed_host_name_or_key_is_found_before_the_next_boot(servers):
+    c = servers(units={"app": SLEEPER}, groups=[group("app", "service app { }")], timing=CALM)
+    c.start(timeout=120)
+    c["beta"].haven("restart")
+    c["beta"].sh("echo standby >/etc/hostname")
+    wait_cause(c, "havend-would-not-start", "the host name standby", node="beta")
+    c["beta"].sh("echo beta.example.org >/etc/hostname")
+    wait_cleared(c, "havend-would-not-start")
+    os.rename(c.key_path, c.key_path + ".moved")
+    wait_cause(c, "havend-would-not-start", c.key_path, node="beta")
+
+
+def test_a_blocked_port_of_haven_apply_is_reported(pair):
+    c = pair(timing=CALM)
+    c.machine("beta").run("sh", "-c", NFT % ("input", "tcp dport 695 drop;"))
+    wait_cause(c, "admin-port-filtered", "TCP port 695 of beta")
