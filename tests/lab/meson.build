@@ -3,6 +3,7 @@ lab_tools = []
 foreach tool : ['nodeinit', 'noderun', 'asker', 'echo', 'watcher', 'prober', 'register']
   lab_tools += executable('lab-' + tool, tool + '.c', build_by_default: get_option('tests'))
 endforeach
+lab_tools += shared_library('lab-xstate', 'xstate.c', name_prefix: '', build_by_default: get_option('tests'))
 alias_target('lab-tools', lab_tools) # the demo's, too
 if not get_option('tests')
   subdir_done()

@@ -19,7 +19,7 @@ import signal
 import subprocess
 
 from lab import daemons, now, sweep, wait_for
-from lab.tools import run
+from lab.tools import run, tool
 
 KERNEL = "linux.uml"
 INIT = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "init")
@@ -112,8 +112,8 @@ class Guest:
         if self.lab.networks[0] in self.address:
             words.append("GUEST_GATEWAY=" + self.lab.gateway(self.lab.networks[0]))
         with open(self.log_path(), "ab") as log:
-            self.kernel = subprocess.Popen(["ip", "netns", "exec", self.lab.room, KERNEL, *words], stdout=log,
-                                           stderr=log, stdin=subprocess.DEVNULL, pass_fds=fds,
+            command = ["ip", "netns", "exec", self.lab.room, "env", "LD_PRELOAD=" + tool("xstate.so"), KERNEL, *words]
+            self.kernel = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, pass_fds=fds,
                                            start_new_session=True)
 
     def wait(self, timeout=120):
