@@ -150,7 +150,7 @@ def reboot(site, client):
     # No node could take over from alpha, and the play must not continue with beta.
     alpha.sh("haven standby --wait beta")
     output, _ = site.play("reboot.yml", fails=True, haven_timeout=1)
-    assert "alpha was not rebooted" in output and "group web would stop" in output, output
+    assert "alpha was not rebooted" in output and "and 1 more would stop (beta: in standby)" in output, output
     assert site.boots() == [2, 2] and node_states(alpha) == ["online", "standby"]
 
     site.play("reboot.yml", "--limit", "beta")

@@ -39,10 +39,11 @@ def test_the_paths_and_servers_that_nginx_names_are_compared(lab, servers):
 
 
 @needs_haproxy
-def test_a_directory_and_a_rule_that_haproxy_depends_on_are_compared(lab, servers):
+def test_what_haproxy_depends_on_is_compared(lab, servers):
     check_reported(start_pair(lab, servers, "haproxy"), [
         ("rm -r /run/haproxy", "service-file-differs", "file /run/haproxy", "does not exist on beta"),
         (NFT % ("output", "meta skuid haproxy drop;"), "firewall-differs", "chain inet f c", "skuid"),
+        ("sysctl -qw net.core.somaxconn=16", "network-differs", "setting net.core.somaxconn", "allows 16"),
     ])
 
 
@@ -55,7 +56,6 @@ def test_the_network_of_a_router_is_compared(lab, servers):
         ("ip route add blackhole 10.79.0.0/16", "network-differs", "route 10.79.0.0/16", "discards"),
         ("ip rule add iif back lookup 177", "network-differs", "table 177", "ip rule"),
         ("ip neighbor replace 10.77.1.200 lladdr 02:00:00:00:00:01 dev back", "network-differs", "neighbor 10.77.1.200", "permanent"),
-        ("sysctl -qw net.core.somaxconn=16", "network-differs", "setting net.core.somaxconn", "allows 16"),
     ])
 
 
@@ -88,9 +88,9 @@ def test_an_inspection_that_cannot_run_is_reported(servers):
                 groups=[group("dns", "service named { }")])
     c.start(timeout=120)
     wait_healthy(c)
-    c["beta"].sh("printf '#!/absent\\n' >/usr/local/bin/unbound-checkconf; nft add table inet f\n"
+    c["beta"].sh("printf '#!/bin/sh\\nsleep 60\\n' >/usr/local/bin/unbound-checkconf; nft add table inet f\n"
                  "printf '#!/bin/sh\\nexit 1\\n' >/usr/local/bin/nft; chmod +x /usr/local/bin/nft")
-    wait_cause(c, "service-test-unknown", "unbound-checkconf", node="beta")
+    wait_cause(c, "service-test-unknown", "has not ended", node="beta")
     wait_cause(c, "inspection-incomplete", "nft", node="beta", object="inspection firewall")
 
 

@@ -181,15 +181,15 @@ def test_havend_starts_with_the_last_configuration_if_the_file_is_invalid(lab, c
     wait_healthy(c)
 
 
-def test_the_remedy_names_a_blocked_heartbeat_port(cluster):
-    c = cluster(timing=CALM, groups=[group("web", "address %s/24 { }" % VIP)], service=None, arbiter="none")
-    c.start()
-    c.guard.allow(DETECTION, "without an arbiter, both nodes can run the group")
-    c.machine("beta").run("sh", "-c", NFT % ("input", "udp dport 694 drop; udp sport 694 drop;"))
-    c.wait_status(lambda s: "open UDP port 694" in json.dumps(problems(s, "node-offline")), "the remedy names the port", ["beta"],
-                  DETECTION)
-    c.wait_status(lambda s: "that host is the node alpha" in json.dumps(problems(s, "address-conflict")), "the remedy names the node",
-                  ["beta"], DETECTION)
+def test_the_remedies_name_a_blocked_heartbeat_port_and_the_silent_node(cluster):
+    c = cluster(timing={**CALM, "start-wait": "3s"}, groups=[group("web", "address %s/24 { }" % VIP)], service=None, arbiter="none")
+    for machine in c.machines():
+        machine.run("sh", "-c", NFT % ("input", "udp dport 694 drop;"))
+    c.guard.allow(3 * DETECTION, "without an arbiter, both nodes can run the group")
+    c.start(wait=False)
+    c.wait_status(lambda s: "open UDP port 694" in json.dumps(problems(s, "node-offline")), "the remedy names the port", None, DETECTION)
+    wait_for(lambda: any("that host is the node" in json.dumps(problems(node.status(), "address-conflict")) for node in c.running()),
+             DETECTION, lambda: c["beta"].haven("status", check=False).stdout + c["alpha"].haven("status", check=False).stdout)
 
 
 def test_an_alert_reports_real_servers_by_default(lab, farm):  # noqa: F811
