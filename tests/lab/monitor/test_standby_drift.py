@@ -1,13 +1,17 @@
 """A standby whose files, firewall or network have drifted from those of the active node is reported."""
 import os
+import random
 import shutil
 import struct
+import time
 
 import pytest
 
 from databases_hand import missing
+from lab import now
 from lab.haven import CALM
 from lab.health import wait_cleared, wait_healthy, wait_problem
+from lab.seed import choose_seed
 from lab.tools import PG_VERSION, tool
 
 from standby_setups import start_pair
@@ -15,6 +19,7 @@ from test_standby_faults import NFT, SLEEPER, group, inspect, needs_haproxy, wai
 
 pytestmark = pytest.mark.memory
 
+needs_postgresql = pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "")
 FULL = "mount -t tmpfs -o size=64k,mode=755 tmpfs {0}; cat /dev/zero >{0}/filler || true"
 APACHE = "LoadModule mpm_event_module /usr/lib/apache2/modules/mod_mpm_event.so\nErrorLog /dev/null\nServerName shop"
 DATA = "/var/lib/postgresql/%s/main" % PG_VERSION
@@ -59,7 +64,7 @@ def test_the_network_of_a_router_is_compared(lab, servers):
     ])
 
 
-@pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "")
+@needs_postgresql
 def test_the_directories_and_the_read_only_setting_of_a_replica_are_compared(lab, servers):
     check_reported(start_pair(lab, servers, "database"), [
         ("echo default_transaction_read_only = on >>/etc/postgresql/%s/main/postgresql.conf" % PG_VERSION,
@@ -138,3 +143,28 @@ def test_a_blocked_port_of_haven_apply_is_reported(pair):
     c = pair(timing=CALM)
     c.machine("beta").run("sh", "-c", NFT % ("input", "tcp dport 695 drop;"))
     wait_cause(c, "admin-port-filtered", "TCP port 695 of beta")
+
+
+ROTATE = "cd /var/log/nginx; for log in *.log; do mv $log $log.1; done; test ! -e /run/nginx.pid || nginx -s reopen"
+CHORES = {"nginx": ROTATE + "; systemctl try-reload-or-restart nginx", "haproxy": "systemctl try-reload-or-restart haproxy",
+          "router": "(echo flush ruleset; cat /etc/nftables.conf) | nft -f -",
+          "database": "cd /; runuser -u postgres -- psql -c 'select pg_reload_conf(), pg_rotate_logfile()'"}
+
+
+@pytest.mark.parametrize("name", [pytest.param("haproxy", marks=needs_haproxy), "nginx", "router",
+                                  pytest.param("database", marks=needs_postgresql)])
+def test_moves_reloads_and_log_rotations_raise_no_problem(lab, servers, name):
+    """Lasts HAVEN_SOAK_MINUTES, by default one."""
+    c = start_pair(lab, servers, name)
+    end = now() + 60 * float(os.environ.get("HAVEN_SOAK_MINUTES", "1"))
+    choices = random.Random(choose_seed())
+    while now() < end:
+        action = choices.choice(["move", "reload", "chores"])
+        if action == "move":
+            c.move_when_fit("shop", "beta" if c.owner("shop") == "alpha" else "alpha")
+        for node in c.running():
+            node.sh({"reload": "haven reload", "chores": CHORES[name]}.get(action, "true"))
+        quiet_until = now() + choices.choice([2, 10, 45])
+        while now() < min(quiet_until, end):
+            assert not any(node.status()["problems"] for node in c.running()), c["alpha"].haven("status").stdout
+            time.sleep(1)
