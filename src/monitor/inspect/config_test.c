@@ -150,6 +150,16 @@ static int run_test(const struct program *p, const json_t *command, struct child
         return error;
 }
 
+/* nginx -t leaves an empty PID file behind, which log rotation would take for that of a running server. */
+static void remove_empty_pid_file(const struct program *p)
+{
+        const char *path = json_get_string(p->unit, "PIDFile");
+        struct stat st;
+
+        if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
+                unlink(path);
+}
+
 /* Returns whether a default test may have failed only because the group does not run on this node, or because
  * the test lacks privileges that systemd would grant. */
 static bool is_inconclusive(const struct inspection *in, const struct program *p, const char *output)
@@ -211,6 +221,7 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
         }
         const char *name = basename(word_at(command, 0));
         int error = run_test(p, command, &run);
+        remove_empty_pid_file(p);
         if (error || run.exec_error)
                 inspect_report(in, "service-test-unknown", p, NULL,
                                "cannot run the configuration test %s: %s", name,

@@ -102,8 +102,11 @@ static void create_state_directory(uid_t uid, gid_t gid)
         *strrchr(path, '/') = '\0';
         text_copy(above, sizeof(above), path);
         *strrchr(above, '/') = '\0';
-        if (above[0] != '\0')
-                (void)mkdir(above, 0711);
+        /* haven-mirror also creates that directory, but with a umask that closes it. */
+        struct stat st;
+        if (above[0] != '\0' && (mkdir(above, 0711) == 0 || errno == EEXIST) && stat(above, &st) == 0 &&
+            (st.st_mode & 0011) != 0011)
+                (void)chmod(above, (st.st_mode & 07777) | 0011);
         if (mkdir(path, 0700) == 0 && chown(path, uid, gid) == -1) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 
