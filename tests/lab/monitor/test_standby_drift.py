@@ -145,7 +145,7 @@ def test_a_blocked_port_of_haven_apply_is_reported(pair):
     wait_cause(c, "admin-port-filtered", "TCP port 695 of beta")
 
 
-ROTATE = "cd /var/log/nginx; for log in *.log; do mv $log $log.1; done; test ! -e /run/nginx.pid || nginx -s reopen"
+ROTATE = "find /var/log/nginx -name '*.log' -exec mv {} {}.1 ';'; test ! -e /run/nginx.pid || nginx -s reopen"
 CHORES = {"nginx": ROTATE + "; systemctl try-reload-or-restart nginx", "haproxy": "systemctl try-reload-or-restart haproxy",
           "router": "(echo flush ruleset; cat /etc/nftables.conf) | nft -f -",
           "database": "cd /; runuser -u postgres -- psql -c 'select pg_reload_conf(), pg_rotate_logfile()'"}
