@@ -205,8 +205,9 @@ The *load* of the groups on a node never exceeds its *capacity*. haven places th
 already running on an allowed node, then by name. A running group stays on its node unless its *failback* setting returns it to a preferred
 node. A group that needs a new node goes to the first node in its *nodes* list that is eligible and has enough free capacity.
 
-If there is none, the group displaces groups of lower priority, or else stays *stopped*; *haven explain* shows why. A failback or a *haven
-move* never displaces any group. *haven prove* shows in advance where each group goes if one or two nodes fail.
+If there is none, the group displaces groups of lower priority, or one group of the same priority that can run on another node and was not
+placed by *haven move*. Otherwise it stays *stopped*; *haven explain* shows why. A failback or a *haven move* never displaces any group.
+*haven prove* shows in advance where each group goes if one or two nodes fail.
 
 # EXAMPLES
 

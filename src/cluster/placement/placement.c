@@ -46,6 +46,7 @@ static const char *const reason_texts[] = {
         [PLACEMENT_PREFERRED] = "the first eligible node in order of preference",
         [PLACEMENT_DISPLACES_OTHERS] =
                 "the first eligible node; groups of lower priority are moved off that node to make room",
+        [PLACEMENT_MAKES_ROOM] = "the group makes room for one that can run nowhere else",
         [PLACEMENT_DEGRADED_NODE] =
                 "no healthy node can run the group, so a node with a known problem was chosen",
         [PLACEMENT_PARTIAL] =
@@ -615,6 +616,57 @@ static void place_colocated_groups(struct placement_context *s, const struct col
         place_failed_dependents(s, u, p.to == u->owner ? p.to : NODE_NONE, ret);
 }
 
+/* Returns another node on which the placed groups `u` are eligible and fit, preferably their owner. */
+static uint8_t find_other_node(const struct placement_context *s, const struct colocation_unit *u,
+                               uint8_t node)
+{
+        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        uint8_t found = NODE_NONE;
+
+        for (uint8_t i = 0; i < lead->node_count; i++) {
+                uint8_t other = lead->node[i];
+                if (other != node && (found == NODE_NONE || other == u->owner) &&
+                    placement_eligibility_for_groups(s->q, u->groups, other) == ELIGIBILITY_OK &&
+                    fits_without_displacing(s, u, other))
+                        found = other;
+        }
+        return found;
+}
+
+static void change_placement(struct placement_context *s, const struct colocation_unit *u, uint8_t node,
+                             enum placement_reason why, struct placement *ret)
+{
+        if (ret[u->main_group].to != NODE_NONE)
+                s->placed[ret[u->main_group].to] &= ~u->groups;
+        s->placed[node] |= u->groups;
+        for (uint64_t left = u->groups; left; left &= left - 1) {
+                ret[__builtin_ctzll(left)].to = node;
+                ret[__builtin_ctzll(left)].reason = why;
+        }
+}
+
+/* Makes room for the groups `u`, which fit nowhere, by moving one unit of the same priority that can also run
+ * elsewhere. A short interruption of that unit is better than an outage of these groups. */
+static void make_room(struct placement_context *s, const struct colocation_unit *u, struct placement *ret)
+{
+        for (const struct colocation_unit *v = s->unit; v < s->unit + s->unit_count; v++) {
+                uint8_t node = ret[v->main_group].to;
+                if (node == NODE_NONE || v->priority > u->priority || v->in_maintenance ||
+                    v->failed_dependents || v->move_target == node ||
+                    !placement_groups_fit_on_node(s->q, u->groups, s->placed[node] & ~v->groups, node,
+                                                  NULL) ||
+                    placement_eligibility_for_groups(s->q, u->groups, node) != ELIGIBILITY_OK)
+                        continue;
+                uint8_t other = find_other_node(s, v, node);
+                if (other == NODE_NONE)
+                        continue;
+                change_placement(s, v, other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM,
+                                 ret);
+                change_placement(s, u, node, PLACEMENT_PREFERRED, ret);
+                return;
+        }
+}
+
 /* Places a group that is suspended for maintenance on its current owner, unless that node is offline. The
  * group thus keeps its share of the node's capacity, whatever its priority is. */
 static struct placement keep_in_place(struct placement_context *s, uint8_t g)
@@ -659,4 +711,7 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
         }
         for (uint8_t i = 0; i < s.unit_count; i++)
                 place_colocated_groups(&s, &s.unit[i], ret);
+        for (uint8_t i = 0; i < s.unit_count; i++)
+                if (ret[s.unit[i].main_group].reason == PLACEMENT_NO_CAPACITY)
+                        make_room(&s, &s.unit[i], ret);
 }

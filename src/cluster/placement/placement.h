@@ -91,6 +91,7 @@ enum placement_reason {
         PLACEMENT_STAYS,       /* the owner is still eligible */
         PLACEMENT_PREFERRED,   /* the first eligible node in order of preference */
         PLACEMENT_DISPLACES_OTHERS, /* as PLACEMENT_PREFERRED, but groups of lower priority must leave */
+        PLACEMENT_MAKES_ROOM,       /* another group can run only where this one would be */
         PLACEMENT_DEGRADED_NODE,    /* no node is healthy, and a degraded node is better than none */
         PLACEMENT_PARTIAL,          /* no node has all interfaces */
         PLACEMENT_RETRY,            /* the group has failed on every node that could run it */

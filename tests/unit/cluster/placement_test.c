@@ -385,6 +385,26 @@ static void who_matters_less_gives_way_only_when_it_must(void **state)
         expect_places(&s, "--A");
 }
 
+static void a_group_makes_room_for_one_that_can_run_nowhere_else(void **state)
+{
+        struct stage s;
+
+        stage_init(&s, 2, 2);
+        s.settings.capacity[A] = s.settings.capacity[B] = 1;
+        s.document.group[0].owner = A;
+        s.q.eligibility[1][B] = ELIGIBILITY_OUT_OF_SYNC;
+        expect_places(&s, "BA");
+        s.document.group[0].owner = B; /* A failback does not take the room again. */
+        s.q.stable[0] = 1 << A;
+        expect_places(&s, "BA");
+        s.document.group[0].owner = A;
+        s.settings.group[0].priority = 1;
+        expect_places(&s, "A-");
+        s.settings.group[0].priority = 0;
+        s.q.eligibility[0][B] = ELIGIBILITY_DEGRADED;
+        expect_places(&s, "A-");
+}
+
 static void with_is_one_fate(void **state)
 {
         struct stage s;
@@ -418,6 +438,7 @@ static void with_needs_room_for_all(void **state)
         s.settings.capacity[A] = 2;
         s.settings.capacity[B] = 1;
         s.document.group[2].owner = A;
+        s.settings.group[2].priority = 1;
         expect_places(&s, "--A");
         s.settings.group[0].priority = 1;
         expect_places(&s, "AAB");
@@ -544,6 +565,7 @@ int main(void)
                 cmocka_unit_test(a_node_takes_no_more_than_it_carries),
                 cmocka_unit_test(two_active_and_a_spare_that_carries_one),
                 cmocka_unit_test(who_matters_less_gives_way_only_when_it_must),
+                cmocka_unit_test(a_group_makes_room_for_one_that_can_run_nowhere_else),
                 cmocka_unit_test(with_is_one_fate),
                 cmocka_unit_test(with_needs_room_for_all),
                 cmocka_unit_test(apart_is_never_together),
