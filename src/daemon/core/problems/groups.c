@@ -11,6 +11,8 @@
 
 /* Lag that an asynchronous replica may have, in addition to its configured delay, before it is reported. */
 #define ASYNC_REPLICA_LAG_MAX span_s(300)
+/* A start, restart or move is an outage if it takes longer, whatever the resources' timeouts allow. */
+#define TRANSITION_TIME_MAX span_s(25)
 
 /* Manual: A group has failed on every node that could run it. haven keeps trying, unless the group has
  * `give-up = yes`. */
@@ -29,8 +31,8 @@ static const struct problem_type group_blocked = {
         .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
 };
 
-/* Manual: No node has been able to run a group for 15 s, or a start or switchover has outlasted the sum of
- * the group's start and stop timeouts. Severity: `service-down`; `redundancy-lost` if the group runs on
+/* Manual: No node has been able to run a group for 15 s, or it has been starting, restarting or moving for 25 s.
+ * Severity: `service-down`; `redundancy-lost` if the group runs on
  * other nodes. */
 static const struct problem_type group_not_running = {
         .code = "group-not-running",
@@ -111,21 +113,6 @@ static enum node_state node_state(const struct core *core, uint8_t node, instant
         return cluster_node_status(core->cluster, node, now, &reason);
 }
 
-/* Returns the time that the configuration allows for stopping and starting the group and the groups that it
- * depends on. */
-static span total_stop_and_start_timeout(const struct core *core, int group)
-{
-        uint64_t groups = core->settings->group[group].after | 1ULL << group;
-        int64_t us = 0;
-
-        for (; groups; groups &= groups - 1) {
-                const struct config_group *g = &core->config->group[__builtin_ctzll(groups)];
-                for (size_t i = 0; i < g->resource_count; i++)
-                        us += g->resource[i].start_timeout.us + g->resource[i].stop_timeout.us;
-        }
-        return span_us(us);
-}
-
 /* Returns whether the state is temporary and normally ends without an operator's action. */
 static bool is_transient_state(enum group_state state, enum reason_code code)
 {
@@ -175,7 +162,7 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
                         p,
                         "'haven explain %s' shows what prevents the group from running, and 'haven events --all %s' shows what happened",
                         to->group, to->group);
-        if (transition && to->wall_us - p->since_us < total_stop_and_start_timeout(core, group).us)
+        if (transition && to->wall_us - p->since_us < TRANSITION_TIME_MAX.us)
                 p->confirmed = false;
         return p;
 }
@@ -304,6 +291,23 @@ static void raise_replica_problems(const struct core *core, int group, uint8_t p
         }
 }
 
+/* The cluster counts a group as started while its resources restart in place. That time is part of the outage. A
+ * resource that stays failed has its own problem. */
+static void raise_restart_problem(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+
+        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
+                const char *state = engine_get_resource_view(core->engine, group, i).state;
+                if (config_resource_is_independent(&g->resource[i]) ||
+                    !text_has_word("starting stopping failed", state))
+                        continue;
+                raise_group_state_problem(core, group, GROUP_STARTING, &(struct state_reason){0}, to)
+                        ->confirmed &= strcmp(state, "failed") != 0;
+                return;
+        }
+}
+
 /* Raises the problems that follow from the group's cluster-wide state, such as failed, blocked or not
  * running. The caller must set `to->group` and leave `to->node` empty. */
 static void raise_enabled_group_problems(const struct core *core, int group, const struct problem_sink *to)
@@ -312,6 +316,10 @@ static void raise_enabled_group_problems(const struct core *core, int group, con
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
         struct state_reason reason;
         enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, to->now, &reason);
+        /* The source of a switchover serves while it waits for the target. */
+        bool is_preparing =
+                state == GROUP_STARTING && reason.code == CODE_NONE && a && a->from != NODE_NONE &&
+                cluster_group_state_on_node(core->cluster, (uint8_t)group, a->from, to->now) == GROUP_STARTED;
 
         if (a)
                 raise_recorded_group_failures(core, group, a->failed, to);
@@ -333,16 +341,12 @@ static void raise_enabled_group_problems(const struct core *core, int group, con
                         core, group, GROUP_FAILED,
                         &(struct state_reason){CODE_MARKED_FAILED, "failed on every node that could run it"},
                         to);
-        else if (g->replicated && state == GROUP_STARTING && reason.code == CODE_NONE && a &&
-                 a->from != NODE_NONE &&
-                 cluster_group_state_on_node(core->cluster, (uint8_t)group, a->from, to->now) ==
-                         GROUP_STARTED)
-                /* The primary serves while it waits for the target of a switchover. */
-                raise_replica_problems(core, group, a->from, to);
-        else if (state != GROUP_STARTED)
+        else if (state != GROUP_STARTED && !is_preparing)
                 raise_group_state_problem(core, group, state, &reason, to);
         else if (g->replicated && a)
-                raise_replica_problems(core, group, a->owner, to);
+                raise_replica_problems(core, group, is_preparing ? a->from : a->owner, to);
+        if (state == GROUP_STARTED && !g->everywhere && cluster_holds_group(core->cluster, g->id))
+                raise_restart_problem(core, group, to);
 }
 
 /* Examines a group that an operator has stopped. Such a group has a problem only if this node cannot stop
