@@ -404,14 +404,17 @@ enum data_step_result maria_demote(struct data_context *d)
                 return DATA_STEP_DONE;
         }
         /* While no commit is stuck, the server is only rolling back, and a kill would make that take longer. */
-        uint64_t stuck_since = m->last_ack_at > m->transition_start ? m->last_ack_at : m->transition_start;
+        bool lacks_space = m->state.disk_full_threads > 0;
+        uint64_t stuck_since =
+                !lacks_space && m->last_ack_at > m->transition_start ? m->last_ack_at : m->transition_start;
         if (data_now_ms() <= stuck_since + DEMOTE_TIMEOUT_MS) {
                 data_set_status(d, "waiting for writes to end or to be rolled back");
                 return DATA_STEP_PENDING;
         }
         data_log_event(
                 d, "killing the server, because %s; the waiting clients get an error",
-                m->state.responsive
+                lacks_space ? "its writes are waiting for disk space"
+                : m->state.responsive
                         ? "commits that are waiting for a replica's acknowledgment prevent it from becoming read-only"
                         : "it does not respond to the request to become read-only");
         maria_kill_server(d);
