@@ -1,6 +1,7 @@
 # Shortcuts for Meson and Ninja. `make help` prints the text after each ##.
 BUILD ?= build
 FUZZ_SECONDS ?= 60
+MINUTES ?= 60
 
 all: $(BUILD)/build.ninja ## Build the programs in build/bin
 	ninja -C $(BUILD)
@@ -43,6 +44,9 @@ test-lab: with-tests ## Run the lab tests with real servers (as root)
 
 nightly: with-tests ## Simulate random faults until Ctrl-C, then print a summary
 	$(BUILD)/sim/haven-sim --forever --arbiter all --jobs $$(nproc)
+
+explore: with-tests ## Run random clusters under random faults for MINUTES (as root)
+	HAVEN_BUILD=$(BUILD) tests/reachable tests/lab/explore/run --minutes $(MINUTES)
 
 # Also requires libdbi-perl, libdbd-mysql-perl, libdbd-pg-perl and libnet-inet6glue-perl.
 ldirectord-record: deps-test ## Record again how Debian's ldirectord interprets the test files
@@ -110,5 +114,5 @@ reference: ## Regenerate the tables of problems, events and metrics from the sou
 help: ## List the targets
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
 
-.PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly rules test test-full test-unit test-lab clang \
-	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs settings-index reference help
+.PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly explore rules test test-full test-unit test-lab \
+	clang clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs settings-index reference help

@@ -25,7 +25,7 @@ lab_env.set('PYTHONDONTWRITEBYTECODE', '1')
 
 # Files run beside each other: they wait more than they work, and know nothing of each other. The longest begin first.
 lab_files = [
-  'resource/promotable_data', 'resource/promotable_databases',
+  'explore/explore', 'resource/promotable_data', 'resource/promotable_databases',
   'resource/services', 'quorum/ready_fencing', 'resource/database/copies', 'net/cloud', 'resource/gluster', 'resource/gluster_options',
   'resource/gluster_volumes', 'resource/database/databases', 'resource/database/data_postgresql', 'resource/database/postgresql_keep',
   'resource/database/postgresql_settings', 'resource/database/postgresql_configurations', 'resource/database/postgresql_storm',

@@ -11,10 +11,10 @@ Claim = collections.namedtuple("Claim", "at kind node")  # kind: arp ip nd ip6
 class Asker:
     """Asks every node of the lab each millisecond, from `client`'s interface on `net`, until stop()."""
 
-    def __init__(self, client, address, address6, net="front", port=ECHO_PORT, interval=0.001):
+    def __init__(self, client, address, address6, net="front", port=ECHO_PORT, interval=0.001, name=None):
         lab = client.lab
         nodes = ["%s=%s" % (m.name, m.mac(net)) for m in lab.nodes]
-        self.process = client.start("asker-" + net, tool("asker"), net, round(interval * 1e6), port, address, address6,
+        self.process = client.start(name or "asker-" + net, tool("asker"), net, round(interval * 1e6), port, address, address6,
                                     *nodes)
         self.read, self.known = 0, []  # so much of its output was read, and this came of it
         wait_for(lambda: "0 ready" in self.process.output(), 30, "the asker on " + net)

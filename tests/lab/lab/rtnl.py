@@ -13,21 +13,27 @@ CLONE_NEWNET = 0x40000000
 libc = ctypes.CDLL(None, use_errno=True)
 
 
+def enter_namespace(netns):
+    """Moves the calling thread into the network namespace at the path `netns`."""
+    fd = os.open(netns, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        if libc.setns(fd, CLONE_NEWNET) == -1:
+            raise OSError(ctypes.get_errno(), "setns " + netns)
+    finally:
+        os.close(fd)
+
+
 def socket_in(netns, *arguments):
     """A socket that belongs to the network namespace at the path `netns`."""
     result = []
 
     def make():
         # a thread of its own: only it changes its namespace
-        fd = os.open(netns, os.O_RDONLY | os.O_CLOEXEC)
         try:
-            if libc.setns(fd, CLONE_NEWNET) == -1:
-                raise OSError(ctypes.get_errno(), "setns " + netns)
+            enter_namespace(netns)
             result.append(socket.socket(*arguments))
         except OSError as error:
             result.append(error)
-        finally:
-            os.close(fd)
 
     thread = threading.Thread(target=make)
     thread.start()

@@ -60,15 +60,16 @@ def kept():
 
 
 @functools.lru_cache(maxsize=None)
-def installed():
-    """A folder with what `make install` puts below /."""
-    run("meson", "install", "-C", build(), "--no-rebuild", "--quiet", "--destdir", kept() + "/haven")
-    return kept() + "/haven"
+def installed(product=None):
+    """A folder with what `make install` puts below /. `product` is another build directory."""
+    folder = kept() + ("/other" if product else "/haven")
+    run("meson", "install", "-C", product or build(), "--no-rebuild", "--quiet", "--destdir", folder)
+    return folder
 
 
-def install_haven(root):
+def install_haven(root, product=None):
     """The build that is tested, below `root`."""
-    run("cp", "-a", installed() + "/.", root)
+    run("cp", "-a", installed(product) + "/.", root)
 
 
 class Server:
@@ -215,13 +216,13 @@ class Servers(Cluster):
 
     node_kind = Installed
 
-    def __init__(self, lab, nodes=2, units=None, prepare="", var=None, **more):
+    def __init__(self, lab, nodes=2, units=None, prepare="", var=None, product=None, **more):
         names = NAMES[:nodes] if isinstance(nodes, int) else list(nodes)
         self.prepare = prepare
         self.server = {name: Server(lab, name, i + 1, var) for i, name in enumerate(names)}
         super().__init__(lab, names, **{"arbiter": "none", "service": None, **more})
         for server in self.server.values():
-            install_haven(server.root)
+            install_haven(server.root, product)
             for name, text in (units or {}).items():
                 server.add_unit(name if "." in name else name + ".service", text)
             # there is no journal; the log shall outlive the power

@@ -1,0 +1,1 @@
+"""Random clusters under random faults, judged from outside. See README.md."""

@@ -1,0 +1,66 @@
+"""The client of one group, which records every acknowledged write."""
+import concurrent.futures
+import itertools
+import threading
+
+from lab import Asker, now
+from lab.rtnl import enter_namespace
+
+INTERVAL = 0.2
+ASK_INTERVAL = 0.05
+UNUSED = {4: "192.0.2.1", 6: "2001:db8::1"}
+
+
+class Client:
+    """`acks` has (time, number) of each acknowledged write, and `error` the last failure."""
+
+    def __init__(self, machine, workload, family):
+        self.machine, self.workload = machine, workload
+        self.acks, self.error, self.started = [], "", now()
+        addresses = {**UNUSED, family: workload.address}
+        self.asker = Asker(machine, addresses[4], addresses[6], interval=ASK_INTERVAL, name="asker-" + workload.name)
+        self.ends = threading.Event()
+        threading.Thread(target=self.run, daemon=True).start()
+        machine.lab.stopping.append(self.ends.set)
+
+    def run(self):
+        enter_namespace(self.machine.netns_path)
+        for number in itertools.count(1):
+            try:
+                self.workload.write(number)
+                self.acks.append((now(), number))
+            except OSError as error:
+                self.error = str(error)
+            if self.ends.wait(INTERVAL):
+                return
+
+    def read(self):
+        """The numbers that the service has."""
+        with concurrent.futures.ThreadPoolExecutor(1, initializer=enter_namespace, initargs=(self.machine.netns_path,)) as pool:
+            return pool.submit(self.workload.read).result()
+
+    def last_served(self):
+        return self.acks[-1][0] if self.acks else self.started
+
+    def is_served(self, since, seconds=2):
+        """Whether the requests of the last seconds have succeeded, and all of them came after `since`."""
+        recent = [at for at, _ in self.acks[-100:] if at > max(since, now() - 2 * seconds)] + [now()]
+        return recent[-1] - recent[0] >= seconds and all(b - a < 1.5 for a, b in zip(recent, recent[1:]))
+
+    def outages(self):
+        """[(from, until)] of a second or more."""
+        times = [self.started] + [at for at, _ in self.acks] + [now()]
+        return [(a, b) for a, b in zip(times, times[1:]) if b - a >= 1]
+
+    def claims(self):
+        return [claim for claim in self.asker.claims() if claim.kind in ("arp", "nd")]
+
+    def owner(self):
+        """The node that has answered last for the virtual IP."""
+        claims = self.claims()
+        return claims[-1].node if claims else None
+
+    def find_two_owners(self):
+        """Returns the first claim after which two nodes answer in turn, or None. One exchange is a move."""
+        changes = [next(same) for _, same in itertools.groupby(self.claims(), lambda claim: claim.node)]
+        return next((a for a, d in zip(changes, changes[3:]) if d.at - a.at < 4 * ASK_INTERVAL), None)

@@ -1,0 +1,114 @@
+"""Generates a scenario from a seed. A scenario is a JSON object: the settings, the `workloads`, and a `history` of steps.
+
+A step is {"do": FAULT or COMMAND, "id", "on", "group", "variant", "wait"}, {"end": ID, "wait"} or {"calm": true}. `on` is relative to the
+node that serves the group at that moment. `wait` is a number of seconds, or "judge" to wait until the clients are served."""
+import copy
+import itertools
+import random
+
+from .faults import ACTIONS
+from .workloads import WORKLOADS
+
+# The first value is the one to which a failed scenario is shrunk.
+SETTINGS = {
+    "nodes": [2, 2, 3, 4],
+    "links": [1, 2],
+    "arbiter": ["witness", "none", "ping", "disk", "etcd", "fence"],
+    "timing": ["dead = 3s", "profile = default", "profile = fast", "profile = wan", "profile = auto"],
+    "family": [4, 6],
+    "provider": ["none"] * 10 + ["hetzner-floating", "hetzner-alias", "aws-private", "aws-elastic", "aws-route", "openstack-floating"],
+    "constraint": ["none", "none", "with", "apart", "after"],
+    "check": ["none", "default", "slow"],
+    "failback": ["manual", "auto"],
+    "on-failure": ["restart", "move"],
+    "restart": ["3 in 5m", "1 in 5m"],
+    "freeze-timeout": ["45s", "0s"],
+    "start-time": [0, 4],
+}
+WAITS = [0, 0.3, 1, 4, 12, "judge", "judge", "judge", "judge"]
+
+
+def is_strong(s):
+    return s["nodes"] % 2 == 1 or s["arbiter"] not in ("none", "ping")
+
+
+def is_valid(s):
+    workloads = [WORKLOADS[name] for name in s["workloads"]]
+    return (len(workloads) > 0 and (s["nodes"] % 2 == 0 or s["arbiter"] == "none") and (s["arbiter"] != "fence" or s["nodes"] == 2) and
+            (is_strong(s) or not any(w.needs_strong_quorum for w in workloads)) and
+            (s["provider"] == "none" or (s["family"] == 4 and is_strong(s) and s["workloads"][0] != "director")) and
+            (s["constraint"] == "none" or (len(workloads) > 1 and not (workloads[0].is_replicated and workloads[1].is_replicated))) and
+            all(step["group"] < len(workloads) and ACTIONS[step["do"]].applies(s, workloads[step["group"]])
+                for step in s.get("history", []) if "do" in step))
+
+
+def generate_episode(chance, s, ids):
+    """One to three actions, which overlap or follow each other. All of them end."""
+    steps, unfinished = [], []
+    for _ in range(chance.choice([1, 2, 2, 3])):
+        group = chance.randrange(len(s["workloads"]))
+        actions = [a for a in ACTIONS.values() if a.applies(s, WORKLOADS[s["workloads"][group]])]
+        action = chance.choices(actions, [a.weight for a in actions])[0]
+        steps.append({"do": action.name, "id": next(ids), "on": chance.choice(action.targets), "group": group,
+                      "variant": chance.choice(action.variants), "wait": chance.choice(WAITS)})
+        unfinished.append(steps[-1]["id"])
+        if chance.random() < 0.25:
+            steps.append({"end": unfinished.pop(chance.randrange(len(unfinished))), "wait": chance.choice(WAITS)})
+    chance.shuffle(unfinished)
+    return steps + [{"end": each, "wait": chance.choice(WAITS)} for each in unfinished]
+
+
+def generate(seed):
+    chance = random.Random(seed)
+    while True:
+        s = {name: chance.choice(values) for name, values in SETTINGS.items()}
+        s["arbiter"] = s["arbiter"] if s["nodes"] % 2 == 0 else "none"
+        s["workloads"] = chance.sample(sorted(WORKLOADS), chance.choice([1, 1, 2, 2, 3]))
+        if is_valid(s):
+            break
+    ids, s["history"] = itertools.count(), []
+    for episode in range(chance.choice([2, 3])):
+        s["history"] += [{"calm": True}] * (episode > 0 and chance.random() < 0.7) + generate_episode(chance, s, ids)
+    return {"seed": seed, **s}
+
+
+def choices(s):
+    """The choices of which the pairs are counted."""
+    return sorted({"%s=%s" % (name, s[name]) for name in SETTINGS} | {"groups=%d" % len(s["workloads"])} |
+                  {"workload=" + name for name in s["workloads"]} | {"action=" + step["do"] for step in s["history"] if "do" in step})
+
+
+def pairs(chosen):
+    return set(itertools.combinations(chosen, 2))
+
+
+def valid_pairs():
+    """The pairs that the generator produces, estimated from a sample."""
+    return set().union(*(pairs(choices(generate(seed))) for seed in range(10000)))
+
+
+def choose_seed(chance, covered):
+    """Returns the seed that covers most new pairs, of a few random ones."""
+    return max((chance.randrange(1 << 32) for _ in range(40)), key=lambda seed: len(pairs(choices(generate(seed))) - covered))
+
+
+def without_actions(s, ids):
+    return {**s, "history": [step for step in s["history"] if step.get("id", step.get("end")) not in ids]}
+
+
+def without_group(s, index):
+    smaller = copy.deepcopy(without_actions(s, {step["id"] for step in s["history"] if step.get("group") == index}))
+    del smaller["workloads"][index]
+    for step in smaller["history"]:
+        if step.get("group", 0) > index:
+            step["group"] -= 1
+    return {**smaller, "constraint": s["constraint"] if index > 1 else "none", "provider": s["provider"] if index > 0 else "none"}
+
+
+def simpler(s):
+    """Valid scenarios with one action, group, pause or setting less."""
+    candidates = [without_actions(s, {step["id"]}) for step in s["history"] if "do" in step]
+    candidates += [without_group(s, index) for index in range(len(s["workloads"]))]
+    candidates += [{**s, "history": s["history"][:i] + s["history"][i + 1:]} for i, step in enumerate(s["history"]) if "calm" in step]
+    candidates += [{**s, name: values[0]} for name, values in SETTINGS.items() if s[name] != values[0]]
+    return [candidate for candidate in candidates if is_valid(candidate)]

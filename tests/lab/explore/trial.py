@@ -1,0 +1,280 @@
+"""Runs one scenario, and judges it by five properties: safety, availability, recovery, truth, and planned operations."""
+import itertools
+import re
+import time
+
+from lab import Lab, now
+from lab.health_rule import is_healthy
+from lab.tools import ROOT
+
+from .expectation import Expectation
+from .faults import ACTIONS
+from .site import Site
+
+RECOVERY_TIME = 60
+REDUNDANCY_TIME = 120
+TRUTH_TIME = 30
+OK_TIME = 60
+TICK = 0.5
+
+
+class Violation(Exception):
+    def __init__(self, name, text):
+        super().__init__(text)
+        self.name = name
+
+
+def operator_codes():
+    """The states in which haven may wait for an operator."""
+    with open(ROOT + "/docs/troubleshooting.md", encoding="utf-8") as f:
+        table = f.read().split("## haven waits for an operator")[1].split("\n## ")[0]
+    codes = {code for cell in re.findall(r"(?m)^\| (`.*?) \|", table) for code in re.findall("`(.*?)`", cell)}
+    return codes - {"marked-failed", "no-eligible-node"}  # no scenario asks for these once its commands are undone
+
+
+class Trial:
+    def __init__(self, site):
+        self.site, self.s, self.expect = site, site.s, Expectation(site)
+        self.actions, self.loss_accepted = [], False
+        self.changed_at = self.critical_at = self.observed_at = now()
+        self.ok_since = None
+
+    # waiting
+
+    def tick(self):
+        time.sleep(TICK)
+        self.site.attend()
+        if now() > self.observed_at + 2:
+            self.observe()
+
+    def wait(self, condition, seconds):
+        """Returns whether the condition came true in time. A busy computer gets up to twice as long."""
+        start = now()
+        while not condition():
+            if now() - start - min(self.site.lab.late.between(start, now()), seconds) > seconds:
+                return False
+            self.tick()
+        return True
+
+    def pause(self, seconds):
+        end = now() + seconds
+        while now() < end - TICK:
+            self.tick()
+        time.sleep(max(0, end - now()))
+
+    def unserved(self, workloads=None):
+        return [w for w in (self.site.workloads if workloads is None else workloads) if not self.site.clients[w].is_served(self.changed_at)]
+
+    def fail(self, name, workloads, text):
+        raise Violation(name, "%s: %s (%s)" % (", ".join(w.name for w in workloads), text, self.site.clients[workloads[0]].error))
+
+    # truth
+
+    def observe(self):
+        """If clients have not been served for 30 s, health is critical."""
+        if now() > self.observed_at + 10:  # a command has taken long, and nobody has looked meanwhile
+            self.critical_at = now()
+        self.observed_at, statuses = now(), self.site.statuses()
+        health = {status["health"] for status in statuses.values()}
+        self.ok_since = (self.ok_since or now()) if health == {"ok"} and len(statuses) == self.s["nodes"] else None
+        is_excused = self.expect.lasting("stop", "maintenance", "packet-loss") or any(map(self.expect.is_invisible, self.site.workloads))
+        if "critical" in health or not health or is_excused:
+            self.critical_at = now()
+        for workload, client in self.site.clients.items():
+            since = max(client.last_served(), self.critical_at)
+            if client.acks and now() - since - min(self.site.lab.late.between(since, now()), 15) > TRUTH_TIME + 4:
+                self.fail("truth", [workload], "not served for %d s, but health is %s" % (now() - since, " or ".join(health)))
+
+    def check_healthy_cluster_survives(self):
+        """If health is OK, a power cut of the active node ends in a working service. A fault must be 60 s old."""
+        workload = self.site.workloads[0]
+        if workload.needs_fencing and self.s["arbiter"] != "fence":
+            return
+        cut = self.begin({"do": "power", "id": -1, "on": "owner", "group": 0, "variant": 0})
+        if not self.wait(lambda: not self.unserved([workload]), self.expect.bound(workload)):
+            self.fail("truth", [workload], "health was OK, but the service did not survive a power cut of " + cut.nodes[0])
+        self.end(-1)
+        self.recover()
+
+    # availability
+
+    def check_availability(self):
+        def expected():
+            return [w for w in self.site.workloads if self.expect.must_serve(w)]
+        bound = max(map(self.expect.bound, self.site.workloads))
+        self.site.note("must be served: " + (", ".join(w.name for w in expected()) or "nothing"))
+        self.pause(3)
+        if not self.wait(lambda: not self.unserved(expected()), bound):
+            self.fail("availability", self.unserved(expected()) or self.site.workloads, "not served within %d s" % bound)
+        # An outage lasts until the status has had time to show it, and haven to give up.
+        self.wait(lambda: not self.unserved() or now() > self.changed_at + TRUTH_TIME + 8, TRUTH_TIME + 8)
+
+    # recovery
+
+    def follow_remedies(self):
+        """Runs the commands that the status prints for a listed reason. Returns whether there are any."""
+        codes = operator_codes()
+        for name, status in self.site.statuses().items():
+            texts = [g["text"] for g in status["groups"] if g["code"] in codes]
+            texts += [p["remedy"] for p in status["problems"] if p["code"] in codes]
+            for command in re.findall(r"'haven ((?:move|files) [^']*--accept-loss[^']*|confirm-off \w+)'", " ".join(texts))[:1]:
+                self.loss_accepted |= "--accept-loss" in command
+                if self.site.haven(*command.split(), *["--yes"] * command.startswith("confirm-off"), node=name) == 0:
+                    return True
+        return False
+
+    def recover(self):
+        """After the last fault, clients are served without a command, or else the printed command ends the outage."""
+        if not self.wait(lambda: not self.site.unfinished, RECOVERY_TIME):
+            raise Violation("recovery", "'haven %s' keeps failing" % " ".join(self.site.unfinished[0].undoing_words()))
+        for _ in range(len(self.site.workloads) + 1):
+            if self.wait(lambda: not self.unserved(), RECOVERY_TIME):
+                return
+            if not self.follow_remedies():
+                break
+        self.fail("recovery", self.unserved() or self.site.workloads, "not served after the last fault")
+
+    def is_healthy(self):
+        """An operator clears the failure records, and chooses between diverged files."""
+        statuses = self.site.statuses()
+        problems = [p for status in list(statuses.values())[:1] for p in status["problems"]]
+        for group in {p["group"] for p in problems if "'haven clear" in p["remedy"] and p["group"]}:
+            self.site.haven("clear", group)
+        if any(p["code"] == "mirror-diverged" for p in problems):
+            self.loss_accepted = True
+            owners = {p["group"]: g["node"] for p in problems for g in list(statuses.values())[0]["groups"] if g["name"] == p["group"]}
+            for p in (p for p in problems if p["code"] == "mirror-diverged" and owners[p["group"]]):
+                self.site.haven("files", "--accept-loss", p["object"].split()[-1], node=owners[p["group"]])
+        return len(statuses) == self.s["nodes"] and all(map(self.is_acceptable, statuses.values())) and not self.unserved()
+
+    def is_acceptable(self, status):
+        """Two groups that are apart have no failover on two nodes, and exclusive data has none without fencing."""
+        is_limited = (self.s["constraint"] == "apart" and self.s["nodes"] == 2) or any(w.needs_fencing for w in self.site.workloads)
+        problems = [p for p in status["problems"] if not (is_limited and p["code"] == "no-failover")]
+        return is_healthy({**status, "problems": problems})
+
+    def calm_down(self):
+        self.recover()
+        if not self.wait(self.is_healthy, REDUNDANCY_TIME):
+            codes = {p["code"] for status in self.site.statuses().values() for p in status["problems"] + status["unconfirmed"]}
+            raise Violation("recovery", "the cluster does not become healthy again: " + ", ".join(sorted(codes)))
+        self.site.note("healthy")
+        self.expect.history.clear()
+
+    # safety
+
+    def check_safety(self):
+        if self.expect.may_have_split(self.actions):
+            return
+        for workload, client in self.site.clients.items():
+            claim = client.find_two_owners()
+            if claim:
+                self.fail("safety", [workload], "two nodes answered for the address at %.1f s" % (claim.at - self.site.began))
+
+    def check_writes(self, workload):
+        client, stored = self.site.clients[workload], []
+
+        def read():
+            try:
+                stored.append(client.read())
+            except OSError:
+                pass
+            return stored
+        acks = list(client.acks)
+        if not self.wait(read, RECOVERY_TIME):
+            self.fail("recovery", [workload], "the data cannot be read")
+        for is_lost, run in itertools.groupby(acks, lambda ack: ack[1] not in stored[0]):
+            times = [at for at, _ in run]
+            if is_lost and (workload.loss == 0 or sum(min(b - a, 1) for a, b in zip(times, times[1:])) > workload.loss + 2):
+                self.fail("safety", [workload], "%d acknowledged writes from %.1f s to %.1f s are lost" % (
+                    len(times), times[0] - self.site.began, times[-1] - self.site.began))
+
+    # the history
+
+    def resolve(self, step):
+        names, workload = self.site.names, self.site.workloads[step["group"]]
+        owner = names.index(self.site.clients[workload].owner() or names[0])
+        if step["on"] in ("all", "none"):
+            return names if step["on"] == "all" else []
+        return [names[(owner + {"owner": 0, "other": 1, "third": 2 if len(names) > 2 else 1}[step["on"]]) % len(names)]]
+
+    def begin(self, step):
+        site = self.site
+        action = ACTIONS[step["do"]](site, site.workloads[step["group"]], self.resolve(step), step["variant"])
+        site.note("BEGIN %s %s of %s on %s" % (action.name, action.variant or "", action.workload.name, ", ".join(action.nodes) or "-"))
+        served, files = set(site.workloads) - set(self.unserved()), site.configuration_files()
+        is_settled = now() > self.changed_at + 3 and all(map(self.expect.must_serve, served))
+        site.active[step["id"]] = action
+        self.actions.append(action)
+        self.expect.history.append(action)
+        action.begin()
+        self.changed_at = now()
+        if action.is_command and action.status is not None and is_settled:
+            self.check_command(action, served, files)
+        return action
+
+    def check_command(self, action, served, files):
+        """A command leaves the groups running, or stopped as asked. One that fails has changed nothing."""
+        if action.name == "stop" or self.expect.lasting("stop", "maintenance"):
+            return
+        if not self.wait(lambda: not self.unserved(served), max(map(self.expect.bound, self.site.workloads))):
+            self.fail("planned", self.unserved(served) or list(served), "'%s' exited with %d, and left an outage" % (action.name, action.status))
+        if action.status != 0 and not self.wait(lambda: self.site.configuration_files() == files, RECOVERY_TIME):
+            raise Violation("planned", "'%s' failed, but has changed the configuration" % action.name)
+
+    def end(self, key):
+        action = self.site.active.pop(key)
+        self.site.note("END %s on %s" % (action.name, ", ".join(action.nodes) or "-"))
+        self.expect.history += [action] * (action.name == "disk-failure")
+        action.end()
+        self.site.attend()
+        self.changed_at = now()
+
+    def run(self):
+        self.site.start()
+        self.calm_down()
+        for step in self.s["history"]:
+            if "calm" in step:
+                self.calm_down()
+                continue
+            self.begin(step) if "do" in step else self.end(step["end"])
+            self.check_availability() if step["wait"] == "judge" else self.pause(step["wait"])
+            self.check_safety()
+            if step["wait"] == "judge" and self.ok_since and self.site.actions("cannot-start", "disk-full", "disk-failure", "arbiter-down"):
+                self.check_fault_is_seen()
+        self.calm_down()
+        self.observe()
+        if self.ok_since:
+            self.check_healthy_cluster_survives()
+        self.check_safety()
+        for workload in self.site.workloads:
+            if workload.loss is not None and not self.loss_accepted and not self.expect.may_have_split(self.actions):
+                self.check_writes(workload)
+        self.site.c.check_end()
+
+    def check_fault_is_seen(self):
+        """Health is OK although something is broken, so a power cut must do no harm."""
+        if self.wait(lambda: not self.ok_since, OK_TIME) or len(self.site.active) > 1:
+            return
+        workload = next(iter(self.site.active.values())).workload
+        cut = self.begin({"do": "power", "id": -1, "on": "owner", "group": self.site.workloads.index(workload), "variant": 0})
+        is_excused = workload.needs_fencing and self.s["arbiter"] != "fence"
+        if not self.wait(lambda: is_excused or not self.unserved([workload]), self.expect.bound(workload)):
+            self.fail("truth", [workload], "health was OK for 60 s, but the service did not survive a power cut of " + cut.nodes[0])
+        self.end(-1)
+
+
+def run_scenario(s, product=None):
+    """Returns {"property", "text", "story"}. The property is None if the scenario passed, and "lab" if it could not be run."""
+    with Lab(memory=True) as lab:
+        site = Site(lab, s, product)
+        try:
+            Trial(site).run()
+            return {"property": None, "text": "", "story": ""}
+        except Violation as violation:
+            return {"property": violation.name, "text": str(violation), "story": site.story()}
+        except (AssertionError, OSError, RuntimeError) as error:
+            return {"property": "lab", "text": repr(error)[:2000], "story": site.story()}
+        finally:
+            for machine in lab.machines.values():
+                machine.stand_still(False)
