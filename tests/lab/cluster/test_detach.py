@@ -102,7 +102,7 @@ def test_a_client_keeps_its_connection_under_systemd(servers, lab):
     alpha.sh("systemctl stop havend; systemctl daemon-reexec")
     still_connected()
 
-    c.configure("alpha", c.text + "group {")
+    c.configure("alpha", c.text.replace(c.key_path, c.key_path + ".missing"))
     assert alpha.sh("systemctl start havend", check=False).returncode != 0
     still_connected()
     c.configure("alpha")

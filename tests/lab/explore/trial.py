@@ -150,8 +150,14 @@ class Trial:
     def is_acceptable(self, status):
         """Two groups that are apart have no failover on two nodes, and exclusive data has none without fencing."""
         is_limited = (self.s["constraint"] == "apart" and self.s["nodes"] == 2) or any(w.needs_fencing for w in self.site.workloads)
-        problems = [p for p in status["problems"] if not (is_limited and p["code"] == "no-failover")]
+        is_limited |= self.is_fencing_suspended(status)
+        problems = [p for p in status["problems"] if not (is_limited and p["code"] in ("no-failover", "fence-limit-reached"))]
         return is_healthy({**status, "problems": problems})
+
+    @staticmethod
+    def is_fencing_suspended(status):
+        """That lasts for ten minutes after three attempts."""
+        return any(p["code"] == "fence-limit-reached" for p in status["problems"])
 
     def calm_down(self):
         self.recover()
@@ -159,7 +165,8 @@ class Trial:
             codes = {p["code"] for status in self.site.statuses().values() for p in status["problems"] + status["unconfirmed"]}
             raise Violation("recovery", "the cluster does not become healthy again: " + ", ".join(sorted(codes)))
         self.site.note("healthy")
-        self.expect.history.clear()
+        if not any(map(self.is_fencing_suspended, self.site.statuses().values())):
+            self.expect.history.clear()
 
     # safety
 

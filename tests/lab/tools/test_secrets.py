@@ -30,6 +30,9 @@ group agent { nodes = {alpha, beta}
 }
 group files { nodes = {alpha, beta}  initial-state = stopped
     mirror DIR/mirrored { on-change = "/bin/true --token @onchange@" } }
+group tested { nodes = {alpha, beta}  initial-state = stopped
+    process tested { command = /bin/true  test = "DIR/quote --password @processtest@" }
+    service unit { test = "DIR/quote --password @servicetest@" } }
 group script { nodes = {alpha, beta}  script legacy { command = "DIR/script --password @script@"  style = heartbeat } }
 group disk { nodes = {alpha, beta}  initial-state = stopped
     filesystem /mnt/secret { device = /dev/missing  options = "noatime,password=@mount@"
@@ -121,7 +124,7 @@ COMMANDS = ["status", "health --timeout 1s", "events -n 1000", "events --all -n 
             "agents --try thing --yes", "move agent beta --no-wait", "explain web", "explain agent", "explain script", "explain disk"]
 ROUTES = "", "status", "events", "timeline", "checks", "lvs", "explain?group=agent", "foresee", "metrics", "node", "group/web/active"
 # The settings with free text that hold no secret, such as names and the paths of keys.
-PUBLIC = """base bgp-socket brick ca cert cert-key certificate config data database device directory disk for group host hosts key
+PUBLIC = """accept base bgp-socket brick ca cert cert-key certificate config data database device directory disk for group host hosts key
     key-prefix lease ldirectord mount path persistence-engine plug pool program programs query replication-ca runs-in server-name service
     state type user users""".split()
 FREE_TEXT = "text|string_list|line|string|command|mirror_command|path|file|url|allocated_url|endpoints|headers|environment|sip_uri"
@@ -229,7 +232,7 @@ def test_no_output_contains_a_secret(lab, cluster):
     def logs():
         return "".join(node.log() for node in c.nodes.values())
 
-    quoted = "quoted:", "agent refuses", "script refuses", "device refuses", "hook refuses", "not an etcd response"
+    quoted = "quoted:", "agent refuses", "script refuses", "device refuses", "hook refuses", "not an etcd response", "quote fails"
     wait_for(lambda: all(text in logs() for text in quoted), 120, lambda: "%s in the logs" % [t for t in quoted if t not in logs()])
     c.wait_group("web", "alpha")
 

@@ -6,6 +6,7 @@
 #include "base/child/environment.h"
 #include "base/io.h"
 #include "base/problem/readiness.h"
+#include "base/redact.h"
 #include "base/system/libsystemd.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
@@ -467,6 +468,7 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
 {
         struct problem_sink about = *to;
         bool repeated = json_get_bool(finding, "repeated");
+        char cause[PROBLEM_TEXT_SIZE];
 
         about.group = json_get_string(finding, "group");
         about.object = json_get_string(finding, "object");
@@ -476,7 +478,8 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
             (type->severity == SEVERITY_WARNING &&
              problem_is_accepted(to->accepted, type->code, about.object)))
                 return false;
-        struct problem *p = problem_raise(&about, type, "%s", json_get_string(finding, "cause"));
+        text_copy(cause, sizeof(cause), json_get_string(finding, "cause"));
+        struct problem *p = problem_raise(&about, type, "%s", redact_secrets(cause));
         p->confirmed &= repeated;
         if (type->delay_s == COMPARISON_DELAY_S)
                 problem_set_remedy(p,
