@@ -22,6 +22,7 @@ static const struct rule {
         {"quorum-at-risk", "arbiter-unreachable node-cannot-vote state-unwritable"},
         {"group-unreachable", "port-filtered"},
         {"firewall-differs", "port-filtered forwarding-differs"},
+        {"admin-port-filtered", "interface-down link-down link-one-way"},
 };
 
 static bool is_compatible(const char *a, const char *b)

@@ -159,9 +159,15 @@ class Site:
                 self.lab.power_cut(*machines)
                 self.note("power off: " + ", ".join(machine.name for machine in machines))
 
+    def is_being_fenced(self, name):
+        """The fence agent needs a moment to see that the node is off."""
+        if self.s["arbiter"] != "fence" or not os.path.exists(self.arbiter.path(name + ".wanted")):
+            return False
+        return not os.path.exists(self.arbiter.path(name + ".off")) or now() < self.arbiter.at[name] + 3
+
     def power_on(self, name):
         with self.power:
-            if self.c.machine(name).powered or self.affected("power", name):
+            if self.c.machine(name).powered or self.affected("power", name) or self.is_being_fenced(name):
                 return
             self.note("power on: " + name)
             if self.s["arbiter"] == "fence":

@@ -272,7 +272,7 @@ class Redis(Workload):
 
     def install(self, server, is_first):
         server.sh("install -d -o redis -g redis /mnt/redis; rm -f /etc/resolv.conf")
-        server.write("/var/redis.conf", "protected-mode no\ndir /mnt/redis\nappendonly yes\nrepl-diskless-sync-delay 0\n")
+        server.write("/var/redis.conf", "protected-mode no\ndir /mnt/redis\nsave 5 1\nrepl-diskless-sync-delay 0\n")
 
     def resources(self):
         return "ocf redis { agent = heartbeat:redis  promotable = yes  config = /var/redis.conf }"
