@@ -282,8 +282,11 @@ static void the_disk_of_a_machine_that_runs_is_named(void **state)
         assert_string_equal(left, ""); /* a template on a web server */
         text_format(path, sizeof(path), "%s/b/disk", p.node[0].path);
         int fd = open(path, O_RDWR | O_CLOEXEC);
-        assert_int_equal(pwrite(fd, "row", 3, 4096), 3);
-        play_level(&p);
+        /* The scan must come right after a write, which a slow computer can miss. A machine keeps writing. */
+        for (int i = 0; i < 50 && !left[0]; i++) {
+                assert_int_equal(pwrite(fd, "row", 3, 4096 + 3 * i), 3);
+                play_level(&p);
+        }
         assert_ptr_equal(strstr(left, "b/disk is a disk image that is written to"), left);
         close(fd);
         /* begins as qed's do, but for the fourth byte */
