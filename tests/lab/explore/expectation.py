@@ -54,7 +54,8 @@ class Expectation:
 
     def has_all_it_needs(self, workload, name):
         site = self.site
-        has_bad_disk = site.affected("disk-failure", name) or any(name in a.nodes and a.variant == "/mnt" for a in site.actions("disk-full"))
+        is_full = any(name in action.nodes and action.variant == "/mnt" for action in site.actions("disk-full"))
+        has_bad_disk = is_full or site.affected("disk-failure", name)
         is_in_cloud = site.cloud and workload is site.workloads[0]
         return (self.reaches(name, "front") and not (workload.is_replicated and has_bad_disk) and
                 not any(name in action.nodes for action in self.concerns("cannot-start", workload) + self.lasting("standby")) and

@@ -225,7 +225,8 @@ class Trial:
         if action.name == "stop" or self.expect.lasting("stop", "maintenance"):
             return
         if not self.wait(lambda: not self.unserved(served), max(map(self.expect.bound, self.site.workloads))):
-            self.fail("planned", self.unserved(served) or list(served), "'%s' exited with %d, and left an outage" % (action.name, action.status))
+            self.fail("planned", self.unserved(served) or list(served),
+                      "'%s' exited with %d, and left an outage" % (action.name, action.status))
         if action.status != 0 and not self.wait(lambda: self.site.configuration_files() == files, RECOVERY_TIME):
             raise Violation("planned", "'%s' failed, but has changed the configuration" % action.name)
 

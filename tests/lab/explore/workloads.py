@@ -238,7 +238,8 @@ class PostgreSQL(Database):
     def create(path, as_user):
         run(*as_user, POSTGRESQL + "/initdb", "-A", "trust", "-k", "--no-sync", "--wal-segsize=1", path)
         for name, text in (("pg_hba.conf", "host all all all trust\n"),
-                           ("postgresql.conf", "listen_addresses = '*'\nunix_socket_directories = '/run/postgresql'\nshared_buffers = 8MB\n")):
+                           ("postgresql.conf", "listen_addresses = '*'\nshared_buffers = 8MB\n"
+                                               "unix_socket_directories = '/run/postgresql'\n")):
             with open(os.path.join(path, name), "a", encoding="ascii") as f:
                 f.write(text)
 
