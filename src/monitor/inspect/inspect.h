@@ -119,7 +119,7 @@ void inspect_files(struct inspection *in, struct program *p);
 void inspect_paths(struct inspection *in, const struct program *p); /* Requires inspect_files(). */
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count);
 void inspect_backends(struct inspection *in, const struct program *p); /* Requires inspect_ports(). */
-void inspect_firewalls(struct inspection *in);                         /* Requires inspect_ports(). */
+void inspect_open_ports(struct inspection *in);                        /* Requires inspect_ports(). */
 void inspect_network(struct inspection *in);
 void inspect_interfaces(struct inspection *in);     /* Requires inspect_network(). */
 void inspect_firewall_rules(struct inspection *in); /* Requires inspect_network(). */

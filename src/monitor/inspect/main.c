@@ -234,7 +234,7 @@ int main(void)
         inspect_network(&in);
         inspect_interfaces(&in);
         inspect_mounts(&in);
-        inspect_firewalls(&in);
+        inspect_open_ports(&in);
         inspect_firewall_rules(&in);
         finish_description(&in);
         json_t *reply = json_pack("{s:o, s:o, s:o, s:I}", "description", in.description, "findings",

@@ -165,7 +165,7 @@ static json_t *describe_paths(const struct inspection *in, const struct program 
 
 /* --- A standby --- */
 
-/* Returns whether somebody who has access to the path on the owner might lack it here. */
+/* Returns whether a user with access to the path on the active node might lack access here. */
 static bool has_less_access(const json_t *own, const json_t *other)
 {
         mode_t mode = (mode_t)json_get_integer(other, "mode");

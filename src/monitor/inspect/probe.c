@@ -277,7 +277,7 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
         json_decref(admitted);
 }
 
-void inspect_firewalls(struct inspection *in)
+void inspect_open_ports(struct inspection *in)
 {
         json_t *results = json_object(), *peer;
         const char *node;

@@ -32,8 +32,7 @@ static const struct problem_type group_blocked = {
 };
 
 /* Manual: No node has been able to run a group for 15 s, or it has been starting, restarting or moving for 25 s.
- * Severity: `service-down`; `redundancy-lost` if the group runs on
- * other nodes. */
+ * Severity: `service-down`; `redundancy-lost` if the group runs on other nodes. */
 static const struct problem_type group_not_running = {
         .code = "group-not-running",
         .severity = SEVERITY_SERVICE_DOWN,
