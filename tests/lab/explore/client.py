@@ -34,10 +34,10 @@ class Client:
             if self.ends.wait(INTERVAL):
                 return
 
-    def read(self):
-        """The numbers that the service has."""
+    def call(self, function):
+        """Runs the function on the client's network."""
         with concurrent.futures.ThreadPoolExecutor(1, initializer=enter_namespace, initargs=(self.machine.netns_path,)) as pool:
-            return pool.submit(self.workload.read).result()
+            return pool.submit(function).result()
 
     def last_served(self):
         return self.acks[-1][0] if self.acks else self.started

@@ -6,7 +6,8 @@ from .scenario import is_strong
 FAILURE_TIMEOUTS = {"dead = 3s": 3, "profile = default": 0.5, "profile = fast": 0.1, "profile = wan": 5, "profile = auto": 2}
 CHECK_TIMES = {"none": 0, "default": 4, "slow": 18}
 # These actions concern no node's copy of the data.
-HARMLESS_TO_DATA = {"backend-down", "provider-down", "system-upgrade", "arbiter-down"}
+HARMLESS_TO_DATA = {"backend-down", "provider-down", "system-upgrade", "arbiter-down", "long-transaction", "started-by-hand", "address-added",
+                    "typing-error"}
 NODE_FAULTS = ("power", "pause", "cable", "silence", "partition", "packet-loss", "disk-failure", "network-restart", "havend-crash")
 
 
@@ -71,10 +72,17 @@ class Expectation:
                      not workload.is_database) or
                     (is_in_cloud and site.actions("silence")))
 
+    def faults_of_data(self, workload):
+        return [action for action in self.history if action.name not in HARMLESS_TO_DATA and
+                (action.workload is workload or action.name not in ("crash", "hang", "cannot-start") or self.s["constraint"] == "with")]
+
+    def may_lose_memory(self, workload):
+        """Data that is only in memory must survive one fault of one node."""
+        return workload.is_volatile and sum(max(1, len(action.nodes)) for action in self.faults_of_data(workload)) > 1
+
     def has_current_data(self, workload):
         """After one fault of one node, another node has all writes."""
-        relevant = [action for action in self.history if action.name not in HARMLESS_TO_DATA and
-                    (action.workload is workload or action.name not in ("crash", "hang", "cannot-start") or self.s["constraint"] == "with")]
+        relevant = self.faults_of_data(workload)
         if not workload.is_replicated or not relevant:
             return True
         is_released = not workload.needs_fencing or self.s["arbiter"] == "fence" or relevant[0].name not in NODE_FAULTS
@@ -117,7 +125,7 @@ class Expectation:
         attempts = 1 + (int(self.s["restart"][0]) if self.s["on-failure"] == "restart" else 0)
         start_time = sum(each.start_time for each in self.site.workloads[:2]) if self.s["constraint"] != "none" else workload.start_time
         hang = max((action.workload.hang_detection or 0) + 10 for action in self.history) if any(
-            action.name in ("hang", "disk-failure", "disk-full") for action in self.history) else 0
+            action.name in ("hang", "disk-failure", "disk-full", "shared-memory-removed") for action in self.history) else 0
         silence = 20 if any(action.name == "silence" for action in self.history) else 0
         return 15 + 3 * FAILURE_TIMEOUTS[self.s["timing"]] + (attempts + 1) * start_time + CHECK_TIMES[self.s["check"]] + hang + silence
 

@@ -161,7 +161,7 @@ class Partition(NetworkFault):
 
 
 class PacketLoss(NetworkFault):
-    name, weight, targets = "packet-loss", 1, ("all",)
+    name, weight, targets, variants = "packet-loss", 1, ("all",), ("some packets", "large packets")
 
 
 class NetworkRestart(Action):
@@ -200,7 +200,7 @@ def set_flag(path, is_set):
 
 
 class Crash(Action):
-    name, weight, targets = "crash", 4, ANY_NODES
+    name, weight, targets, variants = "crash", 5, ANY_NODES, ("killed", "killed", "terminated")
 
     @staticmethod
     def applies(s, workload):
@@ -208,11 +208,11 @@ class Crash(Action):
 
     def begin(self):
         for node in self.awake():
-            node.machine.kill(self.workload.pids(node.machine))
+            node.machine.kill(self.workload.pids(node.machine), signal.SIGTERM if self.variant == "terminated" else signal.SIGKILL)
 
 
 class Hang(Crash):
-    name, weight, targets = "hang", 3, ONE_NODE
+    name, weight, targets, variants = "hang", 3, ONE_NODE, (None,)
 
     def begin(self):
         self.stopped = {node: self.workload.pids(node.machine) for node in self.awake()}
@@ -244,7 +244,7 @@ class CannotStart(Crash):
 
 class DependencyDown(Crash):
     """No node can start the program, for a reason that haven cannot see. The program crashes."""
-    name, weight, targets = "dependency-down", 3, ("all",)
+    name, weight, targets, variants = "dependency-down", 3, ("all",), (None,)
 
     @staticmethod
     def applies(s, workload):
@@ -256,6 +256,35 @@ class DependencyDown(Crash):
 
     def end(self):
         set_flag(self.site.shared + "/dependency-down", self.site.actions(self.name))
+
+
+class SharedMemoryRemoved(Action):
+    """systemd-logind does that at a logout. The sessions survive, but no new one begins."""
+    name, weight, targets = "shared-memory-removed", 3, ("owner",)
+
+    @staticmethod
+    def applies(s, workload):
+        return workload.name == "postgresql"
+
+    def begin(self):
+        for node in self.awake():
+            node.sh("rm -f /dev/shm/PostgreSQL.*")
+
+
+class LongTransaction(Action):
+    name, weight, targets = "long-transaction", 3, ("none",)
+
+    @staticmethod
+    def applies(s, workload):
+        return workload.is_database
+
+    def begin(self):
+        self.session = self.site.clients[self.workload].call(self.workload.begin_transaction)
+
+    def end(self):
+        if self.session:
+            with contextlib.suppress(*self.workload.engine.errors):
+                self.session.close()
 
 
 class BackendDown(Action):
@@ -289,6 +318,55 @@ class ProviderDown(Action):
         self.site.cloud.metadata_failing = 503 if "metadata" in variants else None
 
     end = begin
+
+
+# an administrator's mistakes, which stay until the next boot unless end() undoes them
+
+class StartedByHand(Action):
+    name, targets = "started-by-hand", ("other", "third")
+
+    @staticmethod
+    def applies(s, workload):
+        return workload.is_unit
+
+    def begin(self):
+        for node in self.awake():
+            node.sh("systemctl start --no-block " + self.workload.name, check=False)
+
+
+class AddressAdded(Action):
+    """A network script adds the virtual IP again, without a prefix length."""
+    name, weight, targets = "address-added", 3, ("owner",)
+
+    @staticmethod
+    def applies(s, workload):
+        return s["family"] == 4
+
+    def begin(self):
+        for node in self.awake():
+            node.sh("ip address show to {0} | grep -q . && ip address add {0} dev front".format(self.workload.address), check=False)
+
+
+class TypingError(Action):
+    """The configuration file is saved with a mistake, and reloaded."""
+    name, targets, LINE = "typing-error", ANY_NODES, b"gruop {\n"
+
+    def edit(self, name, change):
+        with open(self.site.c.config_path(name), "r+b") as f:
+            text = change(f.read())
+            f.seek(0)
+            f.write(text)
+            f.truncate()
+
+    def begin(self):
+        for node in self.awake():
+            self.edit(node.name, lambda text: text + self.LINE)
+            self.site.haven("reload", node=node.name)
+
+    def end(self):
+        for name in self.nodes:
+            self.edit(name, lambda text: text.replace(self.LINE, b"", 1))
+            self.site.haven("reload", node=name)
 
 
 # commands
@@ -395,5 +473,5 @@ class ApplyMistake(Apply):
 
 ACTIONS = {kind.name: kind for kind in (
     Power, Pause, HavendCrash, HavendStop, SystemUpgrade, DiskFull, DiskFailure, Cable, Silence, Partition, PacketLoss, NetworkRestart,
-    ArbiterDown, Crash, Hang, CannotStart, DependencyDown, BackendDown, ProviderDown, Move, Standby, Stop, Maintenance, Chore,
-    DatabaseRestart, Apply, ApplyMistake)}
+    ArbiterDown, Crash, Hang, CannotStart, DependencyDown, SharedMemoryRemoved, LongTransaction, BackendDown, ProviderDown, StartedByHand,
+    AddressAdded, TypingError, Move, Standby, Stop, Maintenance, Chore, DatabaseRestart, Apply, ApplyMistake)}

@@ -24,6 +24,7 @@ SETTINGS = {
     "restart": ["3 in 5m", "1 in 5m"],
     "freeze-timeout": ["45s", "0s"],
     "start-time": [0, 4],
+    "editor": ["Linux", "Linux", "Linux", "Windows"],
 }
 WAITS = [0, 0.3, 1, 4, 12, "judge", "judge", "judge", "judge"]
 
@@ -42,20 +43,38 @@ def is_valid(s):
                 for step in s.get("history", []) if "do" in step))
 
 
+def generate_action(chance, s, ids, wait):
+    group = chance.randrange(len(s["workloads"]))
+    actions = [a for a in ACTIONS.values() if a.applies(s, WORKLOADS[s["workloads"][group]])]
+    action = chance.choices(actions, [a.weight for a in actions])[0]
+    return {"do": action.name, "id": next(ids), "on": chance.choice(action.targets), "group": group,
+            "variant": chance.choice(action.variants), "wait": wait}
+
+
 def generate_episode(chance, s, ids):
     """One to three actions, which overlap or follow each other. All of them end."""
     steps, unfinished = [], []
     for _ in range(chance.choice([1, 2, 2, 3])):
-        group = chance.randrange(len(s["workloads"]))
-        actions = [a for a in ACTIONS.values() if a.applies(s, WORKLOADS[s["workloads"][group]])]
-        action = chance.choices(actions, [a.weight for a in actions])[0]
-        steps.append({"do": action.name, "id": next(ids), "on": chance.choice(action.targets), "group": group,
-                      "variant": chance.choice(action.variants), "wait": chance.choice(WAITS)})
+        steps.append(generate_action(chance, s, ids, chance.choice(WAITS)))
         unfinished.append(steps[-1]["id"])
         if chance.random() < 0.25:
             steps.append({"end": unfinished.pop(chance.randrange(len(unfinished))), "wait": chance.choice(WAITS)})
     chance.shuffle(unfinished)
     return steps + [{"end": each, "wait": chance.choice(WAITS)} for each in unfinished]
+
+
+def generate_history(chance, s):
+    """Most is demanded after one fault in a healthy cluster, so some histories have only such faults, on the active node if possible."""
+    ids, history = itertools.count(), []
+    if chance.random() < 0.4:
+        for _ in range(5):
+            step = generate_action(chance, s, ids, "judge")
+            step["on"] = "owner" if "owner" in ACTIONS[step["do"]].targets and chance.random() < 0.7 else step["on"]
+            history += [step, {"end": step["id"], "wait": 0}, {"calm": True}]
+        return history[:-1]
+    for episode in range(chance.choice([2, 3])):
+        history += [{"calm": True}] * (episode > 0 and chance.random() < 0.7) + generate_episode(chance, s, ids)
+    return history
 
 
 def generate(seed):
@@ -65,11 +84,7 @@ def generate(seed):
         s["arbiter"] = s["arbiter"] if s["nodes"] % 2 == 0 else "none"
         s["workloads"] = chance.sample(sorted(WORKLOADS), chance.choice([1, 1, 2, 2, 3]))
         if is_valid(s):
-            break
-    ids, s["history"] = itertools.count(), []
-    for episode in range(chance.choice([2, 3])):
-        s["history"] += [{"calm": True}] * (episode > 0 and chance.random() < 0.7) + generate_episode(chance, s, ids)
-    return {"seed": seed, **s}
+            return {"seed": seed, **s, "history": generate_history(chance, s)}
 
 
 def choices(s):

@@ -92,10 +92,11 @@ class Site:
         return "group %s {\n%s}\n" % (workload.name, "".join("    %s\n" % line for line in lines if line))
 
     def compose(self):
-        return "cluster lab { key = %s  %s }\n%s%s\n%s" % (
+        text = "cluster lab { key = %s  %s }\n%s%s\n%s" % (
             self.c.key_path, self.s["timing"],
             "".join("node %s { address = {%s} }\n" % (m.name, ", ".join(self.addresses(m))) for m in self.c.machines()),
             self.arbiter_text(), "".join(self.group_text(*pair) for pair in enumerate(self.workloads)))
+        return "\ufeff" + text.replace("\n", "\r\n") if self.s["editor"] == "Windows" else text
 
     # the machines
 
@@ -259,4 +260,5 @@ class Site:
                     (lab.cut if self.is_cut(["cable"], a.name, net) else lab.plug)(a, net)
         lab.nft("".join("flush set bridge lab %s\n" % name + "".join("add element bridge lab %s { %s }\n" % (name, e) for e in elements)
                         for name, elements in sets.items()))
-        lab.lossy(20 if self.actions("packet-loss") else 0)
+        losses = [action.variant for action in self.actions("packet-loss")]
+        lab.lossy(100, larger_than=1300) if "large packets" in losses else lab.lossy(20 if losses else 0)

@@ -36,6 +36,7 @@ class Trial:
     def __init__(self, site):
         self.site, self.s, self.expect = site, site.s, Expectation(site)
         self.actions, self.loss_accepted = [], False
+        self.excused = {workload: set() for workload in site.workloads}  # the writes that were lost where that is allowed
         self.changed_at = self.critical_at = self.observed_at = now()
         self.ok_since = None
 
@@ -87,14 +88,14 @@ class Trial:
 
     def check_healthy_cluster_survives(self):
         """If health is OK, a power cut of the active node ends in a working service. A fault must be 60 s old."""
-        workload = self.site.workloads[0]
-        if workload.needs_fencing and self.s["arbiter"] != "fence":
-            return
+        workloads = [w for w in self.site.workloads if not w.needs_fencing or self.s["arbiter"] == "fence"]
         cut = self.begin({"do": "power", "id": -1, "on": "owner", "group": 0, "variant": 0})
-        if not self.wait(lambda: not self.unserved([workload]), self.expect.bound(workload)):
-            self.fail("truth", [workload], "health was OK, but the service did not survive a power cut of " + cut.nodes[0])
+        if not self.wait(lambda: not self.unserved(workloads), max(map(self.expect.bound, self.site.workloads))):
+            self.fail("truth", self.unserved(workloads) or workloads,
+                      "health was OK, but the service did not survive a power cut of " + cut.nodes[0])
         self.end(-1)
         self.recover()
+        self.check_all_writes()
 
     # availability
 
@@ -165,6 +166,8 @@ class Trial:
             codes = {p["code"] for status in self.site.statuses().values() for p in status["problems"] + status["unconfirmed"]}
             raise Violation("recovery", "the cluster does not become healthy again: " + ", ".join(sorted(codes)))
         self.site.note("healthy")
+        self.check_all_writes()
+        self.loss_accepted = False
         if not any(map(self.is_fencing_suspended, self.site.statuses().values())):
             self.expect.history.clear()
 
@@ -183,18 +186,26 @@ class Trial:
 
         def read():
             try:
-                stored.append(client.read())
+                stored.append(client.call(workload.read))
             except OSError:
                 pass
             return stored
         acks = list(client.acks)
         if not self.wait(read, RECOVERY_TIME):
             self.fail("recovery", [workload], "the data cannot be read")
-        for is_lost, run in itertools.groupby(acks, lambda ack: ack[1] not in stored[0]):
+        if self.loss_accepted or self.expect.may_have_split(self.expect.history) or self.expect.may_lose_memory(workload):
+            self.excused[workload] = {number for _, number in acks} - stored[0]
+        kept = stored[0] | self.excused[workload]
+        for is_lost, run in itertools.groupby(acks, lambda ack: ack[1] not in kept):
             times = [at for at, _ in run]
             if is_lost and (workload.loss == 0 or sum(min(b - a, 1) for a, b in zip(times, times[1:])) > workload.loss + 2):
                 self.fail("safety", [workload], "%d acknowledged writes from %.1f s to %.1f s are lost" % (
                     len(times), times[0] - self.site.began, times[-1] - self.site.began))
+
+    def check_all_writes(self):
+        for workload in self.site.workloads:
+            if workload.loss is not None:
+                self.check_writes(workload)
 
     # the history
 
@@ -255,9 +266,6 @@ class Trial:
         if self.ok_since:
             self.check_healthy_cluster_survives()
         self.check_safety()
-        for workload in self.site.workloads:
-            if workload.loss is not None and not self.loss_accepted and not self.expect.may_have_split(self.actions):
-                self.check_writes(workload)
         self.site.c.check_end()
 
     def check_fault_is_seen(self):

@@ -25,6 +25,7 @@ class Workload:
     port = 80
     loss = None
     is_replicated = needs_strong_quorum = needs_fencing = uses_backend = uses_dependency = holds_lock = is_database = can_break = False
+    is_unit = is_volatile = False
     hang_detection = None  # seconds, if haven notices a hang without a check
     start_time = 1
 
@@ -93,7 +94,7 @@ class Process(Workload):
 
 class Service(Process):
     """Keeps its data on a file server, and in memory."""
-    name, kind, port, loss = "service", "cached", 7002, 0
+    name, kind, port, loss, is_unit = "service", "cached", 7002, 0, True
 
     def install(self, server, is_first):
         super().install(server, is_first)
@@ -125,7 +126,7 @@ class TwoMirrors(Mirror):
 
 class Nginx(Workload):
     name = program = "nginx"
-    uses_backend = can_break = True
+    uses_backend = can_break = is_unit = True
     config = "/etc/nginx/nginx.conf"
 
     @classmethod
@@ -213,7 +214,7 @@ class Database(Workload):
 
     def write(self, number):
         try:
-            if not self.connection:
+            if not self.connection or number % 25 == 0:
                 socket.create_connection((self.address, self.port), TIMEOUT).close()
                 self.connection = self.engine.connect()
                 if not self.site.has_served(self):
@@ -223,6 +224,15 @@ class Database(Workload):
         except self.engine.errors as error:
             self.connection = None
             raise OSError(str(error).strip()) from error
+
+    def begin_transaction(self):
+        """Returns a session with an uncommitted write, or None."""
+        try:
+            session = self.engine.connect()
+            session.cursor().execute(self.engine.INSERT, (0,))
+            return session
+        except self.engine.errors:
+            return None
 
     def read(self):
         try:
@@ -262,8 +272,8 @@ class MariaDB(Database):
 
 
 class Redis(Workload):
-    name, program, port, loss = "redis", "redis-check-rdb", 6379, 15  # redis-server is a link to that program
-    is_replicated = needs_strong_quorum = needs_fencing = True
+    name, program, port, loss = "redis", "redis-check-rdb", 6379, 5  # redis-server is a link to that program
+    is_replicated = needs_strong_quorum = needs_fencing = is_volatile = True
     hang_detection, start_time = 90, 10
 
     @staticmethod
@@ -273,7 +283,7 @@ class Redis(Workload):
 
     def install(self, server, is_first):
         server.sh("install -d -o redis -g redis /mnt/redis; rm -f /etc/resolv.conf")
-        server.write("/var/redis.conf", "protected-mode no\ndir /mnt/redis\nsave 5 1\nrepl-diskless-sync-delay 0\n")
+        server.write("/var/redis.conf", "protected-mode no\ndir /mnt/redis\nrepl-diskless-sync-delay 0\n")
 
     def resources(self):
         return "ocf redis { agent = heartbeat:redis  promotable = yes  config = /var/redis.conf }"

@@ -197,13 +197,14 @@ class Lab:
         self.nft("".join('add element bridge lab nogateway { "%s" }\n' % self.port(m, net) for m in machines))
         return now()
 
-    def lossy(self, percent, net=None):
+    def lossy(self, percent, net=None, larger_than=0):
         """Drops each frame between machines with this probability, on one network or on all; 0 ends it."""
         only = "" if net is None else " ".join(
             ["iifname", "{", ", ".join('"%s"' % self.port(m, net) for m in self.machines.values()
                                        if net in m.address), "}"])
         self.nft("flush chain bridge lab lossy\n" + (
-            "add rule bridge lab lossy %s numgen random mod 1000 < %d drop\n" % (only, round(percent * 10))
+            "add rule bridge lab lossy %s meta length > %d numgen random mod 1000 <= %d drop\n" % (
+                only, larger_than, round(percent * 10) - 1)
             if percent else ""))
         return now()
 
