@@ -266,6 +266,32 @@ static void test_stale_ack_after_core_restart(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(5));
 }
 
+static void cut_network_of(struct scenario_context *s, uint8_t node)
+{
+        for (uint8_t i = 0; i < 3; i++) {
+                world_cut_link(s->w, node, i, 0, i != node);
+                world_cut_link(s->w, i, node, 0, i != node);
+        }
+}
+
+static void test_leader_behind_slow_link_is_replaced(struct scenario_context *s)
+{
+        uint8_t first = world_leader(s->w);
+
+        cut_network_of(s, first);
+        scenario_run_for(s, span_s(6));
+        uint8_t second = world_leader(s->w);
+        scenario_expect(s, second != first && second != NODE_NONE, "the leader is node %d", second);
+        cut_network_of(s, second);
+        for (int i = 0; i < 20; i++) {
+                scenario_run_for(s, span_ms(500));
+                scenario_expect(s, world_leader(s->w) == second,
+                                "the leader has changed, although no node has a network");
+        }
+        for (uint8_t g = 0; g < 2; g++)
+                scenario_expect_max_outage(s, g, SPAN_ZERO);
+}
+
 const struct scenario scenarios_leases[] = {
         {"echo-is-no-answer",
          "rule 4: a heartbeat that echoes the leader's sequence number is not an acknowledgment",
@@ -311,5 +337,9 @@ const struct scenario scenarios_leases[] = {
          "rule 4: an acknowledgment sent to a previous haven-core does not renew the leader's lease",
          {.nodes = 3},
          test_stale_ack_after_core_restart},
+        {"leader-behind-slow-link-is-replaced",
+         "a leader that only a slow link reaches is replaced, if the network connects the other nodes",
+         {.nodes = 3, .links = 2, .slow_links = 2},
+         test_leader_behind_slow_link_is_replaced},
         {0},
 };

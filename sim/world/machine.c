@@ -125,6 +125,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 .self = machine_index(w, m),
                 .node_count = c->nodes,
                 .link_count = c->links,
+                .slow_links = c->slow_links,
                 .timing = world_variant_timing(c, m->variant),
                 .tuning_round = c->tuning_round,
                 .tuning_min_dead = c->tuning_min_dead,

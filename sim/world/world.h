@@ -37,6 +37,7 @@ struct world_config {
         uint8_t nodes;
         uint8_t groups;
         uint8_t links;
+        uint8_t slow_links;                  /* bit i: the nodes take link i for a serial cable or a disk */
         const struct arbiter_model *arbiter; /* see arbiter_model.h; NULL: no arbiter */
         span heartbeat, dead;
         /* Length of a measurement period for the automatic tuning of the heartbeat timing. 0 disables the

@@ -453,9 +453,6 @@ bool persistence_has_write_error(const struct cluster *c, uint8_t node);
 bool persistence_peer_forfeits_vote(const struct cluster *c, uint8_t node);
 void persistence_on_saved(struct cluster *c, uint32_t serial);
 void persistence_on_save_failed(struct cluster *c, uint8_t error);
-/* Returns when this node may try to replace a leader that cannot write its state, or INSTANT_NEVER. */
-instant persistence_reelection_deadline(const struct cluster *c);
-void persistence_begin_reelection(struct cluster *c);
 /* Returns whether this candidate must not announce its new term yet. The term would depose a running leader,
  * so the candidate first saves its own vote, which shows that its disk works (rule 33). */
 bool persistence_must_withhold_term(const struct cluster *c);

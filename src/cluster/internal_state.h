@@ -254,12 +254,10 @@ struct cluster {
                 uint8_t vote;
                 struct version version;
         } writing;
+        bool replacing_leader;      /* this node is a candidate against an unfit leader (rule 33) */
+        instant replace_leader_due; /* earliest time of the next such candidacy */
         struct {
                 uint8_t error; /* errno of the last attempt to save the state; 0: it succeeded */
-                /* this node is a candidate to replace a leader that cannot write its state */
-                bool replacing_leader;
-                /* earliest time of the next attempt to replace a leader that cannot write */
-                instant replace_leader_due;
                 struct logged_disk_state logged[CLUSTER_NODES_MAX];
         } persistence;
 

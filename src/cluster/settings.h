@@ -123,6 +123,7 @@ struct cluster_settings {
         /* Mask of the nodes that begin in standby when they first join the cluster. */
         uint64_t initial_standby;
         uint8_t link_count;
+        uint8_t slow_links; /* bit i: link i is a serial cable or a disk */
         struct timing timing;
         /* Length of one measurement period for the automatic tuning of the heartbeat interval and the failure
          * timeout (timing/delay_stats.h), normally TUNING_SAMPLE_INTERVAL. With tuning, `timing` holds only

@@ -12,12 +12,50 @@
 /* By how much a node raises the term if it has the newest replicated state and holds an election without its
  * peer. next_term() explains why. */
 #define SOLO_ELECTION_TERM_INCREMENT 16
+/* interval between attempts to replace a leader that cannot write its state */
+#define REELECTION_INTERVAL span_s(2)
+/* A network link counts for this long after the failure timeout, so that a short outage changes no leader. */
+#define NETWORK_GRACE_TIME span_s(2)
 
 /* Returns whether another node is the leader and was heard within the election timeout. */
 static bool has_active_leader(const struct cluster *c)
 {
         return c->leader != NODE_NONE && !is_self(c, c->leader) &&
                span_between(c->leader_heard, c->now).us < c->timing.election.us;
+}
+
+/* Returns whether the peer has been heard lately on a link other than a serial cable or a disk. */
+static bool is_on_network(const struct cluster *c, uint8_t node)
+{
+        for (uint8_t l = 0; l < c->settings->link_count; l++) {
+                instant heard = c->peer[node].link[l].heard;
+                if (!(c->settings->slow_links & 1U << l) && heard.us &&
+                    span_between(heard, c->now).us < span_add(c->timing.dead, NETWORK_GRACE_TIME).us)
+                        return true;
+        }
+        return false;
+}
+
+/* Returns whether only slow links reach the leader, while the network connects a majority of the nodes. */
+static bool is_leader_off_network(const struct cluster *c)
+{
+        uint64_t nodes = 1ULL << c->settings->self;
+
+        if (!c->settings->slow_links || is_on_network(c, c->leader))
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (!is_self(c, i) && is_on_network(c, i) && peer_is_online(c, i))
+                        nodes |= 1ULL << i;
+        return voters_have_quorum(c, nodes, false);
+}
+
+/* Returns when this node may try to replace a leader that is unfit (rule 33), or INSTANT_NEVER. */
+static instant reelection_deadline(const struct cluster *c)
+{
+        if (c->leader == NODE_NONE || is_self(c, c->leader) ||
+            !(persistence_peer_forfeits_vote(c, c->leader) || is_leader_off_network(c)))
+                return INSTANT_NEVER;
+        return c->replace_leader_due;
 }
 
 static span time_since_last_ack(const struct cluster *c)
@@ -112,11 +150,13 @@ static bool is_candidate_up_to_date(const struct cluster *c, const struct messag
 
 /* Returns whether an active leader keeps this node from voting (rules 1 and 2). A request from the leader
  * itself is allowed, because it means that the leader has resigned or that its haven-core has restarted. A
- * follower may also vote against a leader that cannot write its state (rule 33). */
+ * follower may also vote against a leader that is unfit (rule 33). */
 static bool leader_prevents_vote(const struct cluster *c, uint8_t candidate)
 {
         return cluster_is_leader_with_lease(c) ||
-               (has_active_leader(c) && c->leader != candidate && !persistence_has_write_error(c, c->leader));
+               (has_active_leader(c) && c->leader != candidate &&
+                !persistence_has_write_error(c, c->leader) &&
+                !(is_leader_off_network(c) && is_on_network(c, candidate)));
 }
 
 /* Repeats a granted vote or pre-vote at once, if the timing enables retransmission. The candidate has
@@ -334,7 +374,7 @@ instant election_deadline(const struct cluster *c)
         if (c->role == ROLE_FOLLOWER)
                 return c->valid && !c->leaving && !c->persistence.error && is_voter(c, c->settings->self) &&
                                        cluster_node_indices_match(c)
-                               ? instant_min(c->campaign_due, persistence_reelection_deadline(c))
+                               ? instant_min(c->campaign_due, reelection_deadline(c))
                                : INSTANT_NEVER;
         return c->role == ROLE_CANDIDATE ? campaign_deadline(c) : INSTANT_NEVER;
 }
@@ -346,7 +386,10 @@ void election_update(struct cluster *c)
                         campaign_schedule(c, c->leader_heard);
                 if (!instant_reached(c->now, election_deadline(c)))
                         return;
-                persistence_begin_reelection(c);
+                c->replacing_leader = instant_reached(c->now, reelection_deadline(c));
+                c->replace_leader_due =
+                        instant_add(c->now, span_add(REELECTION_INTERVAL,
+                                                     span_multiply(c->timing.stagger, c->settings->self)));
                 campaign_begin(c);
         }
         if (c->role != ROLE_CANDIDATE)

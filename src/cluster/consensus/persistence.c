@@ -8,9 +8,6 @@
 
 #include <errno.h>
 
-/* interval between attempts to replace a leader that cannot write its state */
-#define REELECTION_INTERVAL span_s(2)
-
 const char *cluster_disk_error_remedy(uint8_t error)
 {
         return error == ENOSPC || error == EDQUOT
@@ -81,27 +78,9 @@ void persistence_on_save_failed(struct cluster *c, uint8_t error)
                 election_step_down(c, "this node cannot write its election vote to its state directory");
 }
 
-instant persistence_reelection_deadline(const struct cluster *c)
-{
-        uint8_t leader = c->leader;
-
-        if (leader == NODE_NONE || is_self(c, leader) || c->persistence.error ||
-            !persistence_peer_forfeits_vote(c, leader))
-                return INSTANT_NEVER;
-        return c->persistence.replace_leader_due;
-}
-
-void persistence_begin_reelection(struct cluster *c)
-{
-        c->persistence.replacing_leader = instant_reached(c->now, persistence_reelection_deadline(c));
-        c->persistence.replace_leader_due = instant_add(
-                c->now, span_add(REELECTION_INTERVAL, span_multiply(c->timing.stagger, c->settings->self)));
-}
-
 bool persistence_must_withhold_term(const struct cluster *c)
 {
-        return c->persistence.replacing_leader && c->campaign == BALLOT_VOTE &&
-               c->saved_term != c->state.term;
+        return c->replacing_leader && c->campaign == BALLOT_VOTE && c->saved_term != c->state.term;
 }
 
 /* Logs that a node cannot write its state, or can again, once this has lasted for the failure timeout.
@@ -120,7 +99,7 @@ static void log_disk_state_change(struct cluster *c, uint8_t node)
                 logged->since = c->now;
                 /* Stagger the candidacies by node index, so that the first node usually wins the election. */
                 if (error)
-                        c->persistence.replace_leader_due =
+                        c->replace_leader_due =
                                 instant_add(c->now, span_multiply(c->timing.stagger, c->settings->self));
         }
         if (!instant_reached(c->now, instant_add(logged->since, c->timing.dead)))

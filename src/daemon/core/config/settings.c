@@ -22,6 +22,9 @@ void core_build_cluster_settings(const struct config *config, int self, struct c
         s->self = (uint8_t)self;
         config_to_cluster_settings(config, s);
         s->link_count = (uint8_t)config->link_count;
+        for (size_t i = 0; i < config->link_count; i++)
+                if (config->link[i].type == LINK_SERIAL || config->link[i].type == LINK_DISK)
+                        s->slow_links |= (uint8_t)(1U << i);
         s->timing = timing_derive(config->heartbeat, config->dead);
         s->tuning_round = config->auto_tuning || config->timing_unset ? TUNING_SAMPLE_INTERVAL : SPAN_ZERO;
         s->tuning_by_default = config->timing_unset;
