@@ -78,6 +78,31 @@ static void test_colocated_move_awaits_capacity(struct scenario_context *s)
         scenario_expect_holder(s, 1, 2);
 }
 
+/* Expects group0 and group2, which are kept apart on two nodes, to exchange their nodes. */
+static void expect_exchange(struct scenario_context *s, uint8_t node_of_group0)
+{
+        scenario_run_for(s, span_s(20));
+        scenario_expect_holder(s, 0, !node_of_group0);
+        scenario_expect_holder(s, 2, node_of_group0);
+}
+
+static void test_room_is_made_for_failed_group(struct scenario_context *s)
+{
+        uint8_t node = world_group_holder(s->w, 0);
+
+        world_set_service_faults(s->w, node, (struct service_faults){.broken_groups = 1});
+        world_fail_group(s->w, node, 0);
+        expect_exchange(s, node);
+}
+
+static void test_room_is_made_for_waiting_group(struct scenario_context *s)
+{
+        uint8_t node = world_group_holder(s->w, 0);
+
+        world_set_prerequisite_missing(s->w, node, 0, true);
+        expect_exchange(s, node);
+}
+
 /* --- group2 runs everywhere, or its configuration changes --- */
 
 static void expect_group2_running_on(struct scenario_context *s, bool first, bool second, bool third)
@@ -378,6 +403,14 @@ const struct scenario scenarios_placement[] = {
          "colocated groups move only when the target has the capacity for all of them",
          {.nodes = 3, .groups = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_CAPACITY},
          test_colocated_move_awaits_capacity},
+        {"room-is-made-for-failed-group",
+         "two groups that are kept apart exchange their nodes if one has failed on its node",
+         {.nodes = 2, .groups = 3, .constraints = CONSTRAINT_APART},
+         test_room_is_made_for_failed_group},
+        {"room-is-made-for-waiting-group",
+         "two groups that are kept apart exchange their nodes if one node is not ready for its group",
+         {.nodes = 2, .groups = 3, .constraints = CONSTRAINT_APART},
+         test_room_is_made_for_waiting_group},
         {"everywhere-goes-on-alone",
          "an 'everywhere' group runs without a quorum, and obeys standby and stop commands",
          {.nodes = 3, .groups = 3, .everywhere = true},

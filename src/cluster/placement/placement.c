@@ -638,33 +638,41 @@ static void change_placement(struct placement_context *s, const struct colocatio
 {
         if (ret[u->main_group].to != NODE_NONE)
                 s->placed[ret[u->main_group].to] &= ~u->groups;
-        s->placed[node] |= u->groups;
+        if (node != NODE_NONE)
+                s->placed[node] |= u->groups;
         for (uint64_t left = u->groups; left; left &= left - 1) {
                 ret[__builtin_ctzll(left)].to = node;
                 ret[__builtin_ctzll(left)].reason = why;
         }
 }
 
-/* Makes room for the groups `u`, which fit nowhere, by moving one unit of the same priority that can also run
+/* Makes room for the groups `u`, which fit on no node that is ready, by moving one unit of the same priority that can also run
  * elsewhere. A short interruption of that unit is better than an outage of these groups. */
-static void make_room(struct placement_context *s, const struct colocation_unit *u, struct placement *ret)
+static bool make_room(struct placement_context *s, const struct colocation_unit *u, enum eligibility wanted,
+                      struct placement *ret)
 {
+        struct placement waiting = ret[u->main_group];
+
+        change_placement(s, u, NODE_NONE, waiting.reason, ret);
         for (const struct colocation_unit *v = s->unit; v < s->unit + s->unit_count; v++) {
                 uint8_t node = ret[v->main_group].to;
                 if (node == NODE_NONE || v->priority > u->priority || v->in_maintenance ||
                     v->failed_dependents || v->move_target == node ||
                     !placement_groups_fit_on_node(s->q, u->groups, s->placed[node] & ~v->groups, node,
                                                   NULL) ||
-                    placement_eligibility_for_groups(s->q, u->groups, node) != ELIGIBILITY_OK)
+                    placement_eligibility_for_groups(s->q, u->groups, node) != wanted)
                         continue;
                 uint8_t other = find_other_node(s, v, node);
                 if (other == NODE_NONE)
                         continue;
                 change_placement(s, v, other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM,
                                  ret);
-                change_placement(s, u, node, PLACEMENT_PREFERRED, ret);
-                return;
+                change_placement(s, u, node, wanted == ELIGIBILITY_OK ? PLACEMENT_PREFERRED : PLACEMENT_RETRY,
+                                 ret);
+                return true;
         }
+        change_placement(s, u, waiting.to, waiting.reason, ret);
+        return false;
 }
 
 /* Places a group that is suspended for maintenance on its current owner, unless that node is offline. The
@@ -711,7 +719,10 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
         }
         for (uint8_t i = 0; i < s.unit_count; i++)
                 place_colocated_groups(&s, &s.unit[i], ret);
-        for (uint8_t i = 0; i < s.unit_count; i++)
-                if (ret[s.unit[i].main_group].reason == PLACEMENT_NO_CAPACITY)
-                        make_room(&s, &s.unit[i], ret);
+        for (const struct colocation_unit *u = s.unit; u < s.unit + s.unit_count; u++) {
+                enum placement_reason why = ret[u->main_group].reason;
+                if ((why == PLACEMENT_NO_CAPACITY || why == PLACEMENT_NO_NODE_READY) &&
+                    !make_room(&s, u, ELIGIBILITY_OK, ret) && u->groups & q->retried)
+                        (void)make_room(&s, u, ELIGIBILITY_RETRY, ret);
+        }
 }

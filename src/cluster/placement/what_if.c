@@ -13,6 +13,8 @@ static void apply_scenario(const struct what_if_scenario *what, struct placement
                                 q->eligibility[g][i] = ELIGIBILITY_OFFLINE;
                         else if (what->standby & 1ULL << i && q->eligibility[g][i] != ELIGIBILITY_OFFLINE)
                                 q->eligibility[g][i] = ELIGIBILITY_STANDBY;
+        for (uint64_t left = what->failing; left; left &= left - 1)
+                q->eligibility[__builtin_ctzll(left)][q->settings->self] = ELIGIBILITY_FAILED;
         if (what->group >= q->settings->group_count)
                 return;
         for (uint64_t unit = placement_colocated_groups(q, what->group); unit; unit &= unit - 1) {

@@ -7,6 +7,7 @@
 struct what_if_scenario {
         uint64_t lost;    /* bit i: node i fails */
         uint64_t standby; /* bit i: node i is put in standby */
+        uint64_t failing; /* bit g: group g fails on this node */
         /* index of a group to move to `to`, with the groups that run with it; CLUSTER_GROUPS_MAX: none */
         uint8_t group;
         uint8_t to;

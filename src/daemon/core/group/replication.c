@@ -42,8 +42,8 @@ static bool has_failover_target(const struct core *core, uint8_t group)
         struct placement p[CLUSTER_GROUPS_MAX];
 
         what_if_simulate(core->cluster,
-                         &(struct what_if_scenario){.lost = 1ULL << core->self, .group = CLUSTER_GROUPS_MAX},
-                         p, NULL);
+                         &(struct what_if_scenario){.failing = 1ULL << group, .group = CLUSTER_GROUPS_MAX}, p,
+                         NULL);
         return p[group].to != NODE_NONE && p[group].reason != PLACEMENT_DEGRADED_NODE &&
                p[group].reason != PLACEMENT_PARTIAL && p[group].reason != PLACEMENT_NO_NODE_READY;
 }
