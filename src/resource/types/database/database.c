@@ -389,7 +389,7 @@ static bool is_declared_hung(const struct database_resource *c)
         return !epoch_is_none(c->hung_epoch) && epoch_equal(c->hung_epoch, resource_epoch(&c->r));
 }
 
-/* Kills a hung primary, but only if a replica can take over. Otherwise the kill would only add crash recovery
+/* Kills a hung primary, but only if a replica can take over or a restart is known to help. Otherwise the kill would only add crash recovery
  * to the outage. */
 static void check_for_hang(struct database_resource *c)
 {
@@ -398,7 +398,8 @@ static void check_for_hang(struct database_resource *c)
 
         hang_detector_tick(&c->hang, r, c->helper, c->placement.has_alternative);
         c->view.unresponsive = hang_detector_suspects_hang(&c->hang, r);
-        if (!c->view.unresponsive || !c->placement.has_alternative || r->maintenance || is_declared_hung(c))
+        if (!c->view.unresponsive || !(c->placement.has_alternative || hang_detector_needs_restart(r)) ||
+            r->maintenance || is_declared_hung(c))
                 return;
         if (r->state == RESOURCE_STARTED && hang_detector_decide_failover(&c->hang, r)) {
                 c->hung_epoch = resource_epoch(r);

@@ -109,6 +109,14 @@ bool hang_detector_has_timed_out(const struct hang_detector *h, const struct res
                                           (h->restarted && h->report_age.us >= helper_report_timeout(r).us));
 }
 
+bool hang_detector_needs_restart(const struct resource *r)
+{
+        const char *error = hang_detector_probe_error(r);
+
+        /* PostgreSQL's shared memory was removed. The name of the segment is the same in every language. */
+        return error != NULL && strstr(error, "/PostgreSQL.") != NULL;
+}
+
 /* Returns true if this node's primary was killed for the present error, and has not worked since. */
 static bool is_error_repeated(const struct hang_detector *h, const struct resource *r)
 {
@@ -126,7 +134,8 @@ bool hang_detector_decide_failover(struct hang_detector *h, const struct resourc
                 return false;
         if (error == NULL)
                 return true;
-        if (h->alternative_time.us < PROBE_ROUND.us || is_error_repeated(h, r))
+        if ((h->alternative_time.us < PROBE_ROUND.us && !hang_detector_needs_restart(r)) ||
+            is_error_repeated(h, r))
                 return false;
         text_copy(h->fatal_error, sizeof(h->fatal_error), error);
         return true;
@@ -152,6 +161,8 @@ void hang_detector_report_problems(const struct hang_detector *h, const struct r
                 : r->maintenance        ? "haven does not fail over in maintenance mode"
                 : is_error_repeated(h, r)
                         ? "haven delays the next failover, because the last one has not helped"
+                : hang_detector_needs_restart(r)
+                        ? "haven kills the server after the time set by 'hang-timeout'"
                 : hang_detector_has_timed_out(h, r) && h->alternative_time.us == 0
                         ? "haven does not kill the server, because no replica can take over"
                         : "a synchronous replica takes over after the time set by 'hang-timeout'";

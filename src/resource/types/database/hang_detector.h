@@ -41,3 +41,5 @@ bool hang_detector_decide_failover(struct hang_detector *h, const struct resourc
 /* Raises the problem of a hung or failing server. See `report_problems` in struct resource_ops. */
 void hang_detector_report_problems(const struct hang_detector *h, const struct resource *r,
                                    const struct problem_sink *to);
+/* Returns true if the probe's error is known to end with a restart of the server. */
+bool hang_detector_needs_restart(const struct resource *r);

@@ -208,6 +208,16 @@ def test_a_primary_without_its_shared_memory_fails_over(request, lab):
         db.wait_primary("beta")
 
 
+def test_a_lone_primary_without_its_shared_memory_is_restarted(request, lab):
+    db = Database(request, lab, "postgresql", "hang-timeout = %ds" % HANG_TIMEOUT)
+    server = db.server("alpha")
+    db.c.haven("standby", "beta")
+    with db.written():
+        db.c.machine("alpha").run("sh", "-c", "rm /dev/shm/PostgreSQL.*")
+        wait_for(lambda: db.server("alpha") not in ([], server), 90, "the primary is restarted", 0.1)
+        db.wait_primary("alpha")
+
+
 def test_a_primary_whose_tablespace_hangs_fails_over(request, lab):
     db = Database(request, lab, "postgresql", "hang-timeout = %ds" % HANG_TIMEOUT)
     location = ENGINES["postgresql"].places["lib"] + "/fast"
