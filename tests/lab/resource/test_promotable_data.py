@@ -252,6 +252,27 @@ def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_startin
 
 
 @needs_redis
+def test_hung_redis_primary_is_reported(start):
+    c, first, _ = start_redis(start)
+    c[first].sh("kill -STOP $(cat /var/run/redis/redis-server.pid)")
+    assert wait_problem(c, "instance-hung", node=first)["severity"] == "service-down"
+    c[first].sh("kill -CONT $(cat /var/run/redis/redis-server.pid)")
+    wait_cleared(c, "instance-hung")
+
+
+@needs_redis
+def test_replica_that_still_waits_for_a_new_primary_takes_over_when_that_fails(start):
+    """The agent's notify action waits until the replica has connected."""
+    c, first, second = start_redis(start)
+    c[second].sh("nft add element inet lab cut { 6379 }")
+    c.haven("move", "db", second)
+    wait_for(lambda: c[first].sh("pgrep -f 'heartbeat/redi[s] notify'", check=False).stdout, 30, "the agent waits")
+    c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    c.haven("standby", "--force", second)
+    c.wait_group("db", first, timeout=45)
+
+
+@needs_redis
 def test_restart_of_havend_after_a_crash_does_not_empty_the_redis_replica(start):
     c, first, second = start_redis(start)
     fill(c[first], 1, 100)

@@ -217,9 +217,19 @@ static void promotable_report_problems(struct resource *r, const struct problem_
                         "repair the replication; see the server's log on that node. Until then, haven refuses "
                         "a switchover to that node, and a failover loses the writes that the replica lacks",
         };
+        /* Manual: The primary of a promotable resource has not answered haven's queries for 15 s. */
+        static const struct problem_type instance_hung = {
+                .code = "instance-hung",
+                .severity = SEVERITY_SERVICE_DOWN,
+                .delay_s = 10,
+                .remedy =
+                        "see the server's log on that node; haven recovers the resource when the agent's monitor action times out",
+        };
         struct promotable_resource *p = as_promotable_resource(r);
         bool starting = p->change == CHANGE_START && p->start_failures == 0;
 
+        if (p->role == ROLE_PROMOTED && ocf_replication_is_unanswered(p))
+                problem_raise(to, &instance_hung, "the primary does not answer");
         if (ocf_report_agent_problems(p->instance, to) || promotable_desired_role(p) != ROLE_UNPROMOTED ||
             r->state == RESOURCE_STOPPING || promotable_is_replica_in_maintenance(p))
                 return;

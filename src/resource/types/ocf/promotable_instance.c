@@ -188,6 +188,7 @@ static void on_notify_done(void *user, const char *error)
 {
         struct promotable_resource *p = user;
 
+        p->joining_primary = false;
         ocf_notify_acknowledge(&p->r, &p->notification);
         promotable_schedule_step(p);
 }
@@ -313,6 +314,8 @@ static bool deliver_notification(struct promotable_resource *p)
 
         if ((!is_running(p) && !recovers) || !ocf_notify_find_pending(&p->r, &p->notification))
                 return false;
+        p->joining_primary = promotion_find_primary(p) >= 0 && strcmp(p->notification.type, "post") == 0 &&
+                             strcmp(p->notification.action, "promote") == 0;
         p->notification.recovers = recovers && p->notification.node == p->r.context->setup.self;
         ocf_run_action(p->instance, "notify", ocf_action_timeout(p->instance, PROGRAM_START),
                        &p->notification, on_notify_done);
@@ -476,6 +479,20 @@ static void update_status_detail(struct promotable_resource *p)
                             state);
 }
 
+/* A Redis replica waits for its primary in its start and after the primary's promotion. If that primary has gone,
+ * the wait would delay the failover until the action's timeout. */
+static void abort_wait_for_lost_primary(struct promotable_resource *p)
+{
+        if (promotion_find_primary(p) >= 0)
+                return;
+        if (p->standing == STANDING_STALE && p->instance->state == RESOURCE_STARTING)
+                promotable_abort_change(p);
+        if (p->joining_primary) {
+                p->joining_primary = false;
+                ocf_abort_action(p->instance);
+        }
+}
+
 void promotable_step(void *user)
 {
         struct promotable_resource *p = user;
@@ -487,10 +504,7 @@ void promotable_step(void *user)
                 return; /* A reload has replaced this resource, and the old instance is still stopping. */
         track_role(p);
         promotion_update_standing(p);
-        /* A Redis replica whose primary has gone would wait for it until the start timeout. */
-        if (p->standing == STANDING_STALE && p->instance->state == RESOURCE_STARTING &&
-            promotion_find_primary(p) < 0)
-                promotable_abort_change(p);
+        abort_wait_for_lost_primary(p);
         ocf_replication_step(p);
         update_status_detail(p);
         /* Agents disconnect the replicas when they hear of a demotion, so that waits for the handover. */

@@ -44,6 +44,7 @@ struct replication_state {
         char error[AGENT_TEXT_SIZE]; /* Why the server does not replicate. */
         instant failing_since;       /* When the replica was first seen not to replicate, or 0. */
         bool broken;                 /* The replica has not replicated for some time. */
+        bool timed_out;              /* The last query failed after a long time. */
 
         /* On the target of a switchover. */
         enum { TARGET_NONE, TARGET_CATCHING_UP, TARGET_DECLINED, TARGET_ACCEPTED } target;
@@ -83,6 +84,7 @@ struct promotable_resource {
         bool changing;
         struct ocf_operation operation;
         struct ocf_notification notification; /* The one that is being passed to the agent. */
+        bool joining_primary;                 /* That notification announces a new primary. */
 
         int start_failures;
         instant failed_at;       /* The last failed start or stop, or 0. */
@@ -174,6 +176,8 @@ bool promotion_has_candidate(const struct promotable_resource *p);
 void ocf_replication_step(struct promotable_resource *p);
 /* Returns true if the local server has been asked since the last primary was seen, or cannot be asked. */
 bool ocf_replication_is_current(const struct promotable_resource *p);
+/* Returns true if the local server leaves haven's queries unanswered. A refusal is an answer. */
+bool ocf_replication_is_unanswered(const struct promotable_resource *p);
 /* Begins to hand over after a demotion, if that is part of a planned operation. */
 void ocf_replication_begin_handover(struct promotable_resource *p);
 /* Returns the node that was demoted in a planned operation and has no successor yet, or -1. */

@@ -148,6 +148,7 @@ static void on_query_done(void *user, const struct action_result *result)
         s->query = NULL;
         s->query_ended = instant_now();
         s->answered = s->query_started;
+        s->timed_out = !ok && promotable_has_elapsed(s->query_started, QUERY_INTERVAL);
         s->replicating = ok && replicating;
         s->empty = ok && empty;
         if (ok) {
@@ -195,6 +196,13 @@ bool ocf_replication_is_current(const struct promotable_resource *p)
         return p->server == AGENT_SERVER_NONE || instant_before(p->primary_seen_at, p->replication.answered);
 }
 
+bool ocf_replication_is_unanswered(const struct promotable_resource *p)
+{
+        const struct replication_state *s = &p->replication;
+
+        return s->timed_out || (s->query && promotable_has_elapsed(s->query_started, QUERY_INTERVAL));
+}
+
 static void watch_replica(struct promotable_resource *p, bool has_primary)
 {
         struct replication_state *s = &p->replication;
@@ -222,7 +230,8 @@ static void watch_replica(struct promotable_resource *p, bool has_primary)
 
 /* --- The source of a switchover --- */
 
-static void answer_requests(struct promotable_resource *p)
+/* Answers the targets' requests. Otherwise, asks the server only to see that it answers. */
+static void watch_primary(struct promotable_resource *p)
 {
         struct replication_state *s = &p->replication;
 
@@ -234,6 +243,8 @@ static void answer_requests(struct promotable_resource *p)
                 if (!has_label(read_note(p, n), s->request))
                         start_query(p, "primary", n);
         }
+        if (!s->query && promotable_has_elapsed(s->query_ended, QUERY_INTERVAL))
+                start_query(p, "primary", -1);
 }
 
 void ocf_replication_begin_handover(struct promotable_resource *p)
@@ -377,7 +388,7 @@ void ocf_replication_step(struct promotable_resource *p)
         if (s->handover != HANDOVER_NONE)
                 step_handover(p);
         else if (p->role == ROLE_PROMOTED)
-                answer_requests(p);
+                watch_primary(p);
         else if (p->role == ROLE_UNPROMOTED)
                 watch_replica(p, primary >= 0);
 }
