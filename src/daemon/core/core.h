@@ -112,6 +112,8 @@ struct core {
         uv_timer_t fence_timer; /* delivers `fence_reply` to the state machine */
         struct arbiter_reply fence_reply;
         instant fence_requested_at;
+        instant lease_lost_at
+                [3]; /* the last times that groups were stopped for lack of a lease, newest first */
         /* The watchdog state that was last reported to the cluster state machine. The value is copied from
          * the memory shared with the supervisor. */
         int32_t watchdog_state;

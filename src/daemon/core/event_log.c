@@ -88,6 +88,11 @@ void core_log_cluster_event(struct core *core, const struct cluster_log_entry *n
                 log_debug("%s: %s", note->subject, note->text);
                 return;
         }
+        if (note->type == EVENT_LEASE_LOST) {
+                memmove(core->lease_lost_at + 1, core->lease_lost_at,
+                        sizeof(core->lease_lost_at) - sizeof(instant));
+                core->lease_lost_at[0] = instant_now();
+        }
         if (is_timeout_related(note->type))
                 pressure_describe(pressure, sizeof(pressure));
         snprintf(text, sizeof(text), "%s%s", note->text, pressure);

@@ -7,7 +7,7 @@ import pytest
 
 from lab import wait_for
 from lab.haven import CALM, group_text
-from lab.health import wait_problem
+from lab.health import wait_cleared, wait_problem
 from test_detach import program
 
 pytestmark = pytest.mark.memory
@@ -169,3 +169,16 @@ def test_a_corrected_interface_name_makes_the_nodes_eligible(lab, cluster, remov
     reload(good)
     c.wait_group("web", "alpha")
     c.move_when_fit("web", "beta")
+
+
+def test_node_that_keeps_losing_its_lease_is_reported(lab, cluster):
+    """Each outage is too short for the problems no-quorum and group-not-running."""
+    c = cluster(nodes=3, arbiter="none")
+    c.start()
+    for _ in range(3):
+        c.wait_group("web", "alpha")
+        lab.partition(*([machine] for machine in c.machines()))
+        c.wait_status(lambda s: s["groups"][0]["state"] != "started", "alpha has lost its lease", ["alpha"])
+        lab.heal()
+    assert wait_problem(c, "lease-unstable", node="alpha")["severity"] == "service-down"
+    wait_cleared(c, "lease-unstable")

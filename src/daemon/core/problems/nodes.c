@@ -73,6 +73,15 @@ static const struct problem_type no_quorum = {
         .remedy = "start havend on the offline nodes, or repair the network or the arbiter",
 };
 
+/* Manual: A node keeps losing its lease, and stops or freezes its groups each time: three times in 30 s, and
+ * once in the last 10 s. */
+static const struct problem_type lease_unstable = {
+        .code = "lease-unstable",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy =
+                "check the load of the nodes and the delays of the links and the arbiter ('haven status --links'), or raise the failure timeout ('dead')",
+};
+
 /* Manual: The cluster has only just enough votes for a quorum, so the next failure stops the service. This
  * problem is not listed if only one node is online. */
 static const struct problem_type quorum_at_risk = {
@@ -246,6 +255,10 @@ static void raise_quorum_problems(const struct core *core, int online, const str
         char text[PROBLEM_TEXT_SIZE];
 
         own.node = self;
+        if (core->lease_lost_at[2].us && span_between(core->lease_lost_at[2], to->now).us < span_s(30).us &&
+            span_between(core->lease_lost_at[0], to->now).us < span_s(10).us)
+                problem_raise(&own, &lease_unstable,
+                              "%s keeps losing its lease, and interrupts its groups each time", self);
         quorum_status_text(&s, text, sizeof(text));
         if (cluster_has_lease(core->cluster, to->now)) {
                 /* Warn that the quorum cannot survive another failure only if several nodes are online. With
