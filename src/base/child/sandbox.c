@@ -14,7 +14,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define NO_CAPABILITY 64 /* Higher than any capability number of the kernel. */
+#define URGENT_NICE_LEVEL (-15)
+#define NO_CAPABILITY     64 /* Higher than any capability number of the kernel. */
 /* The limit on open descriptors. It is high because each concurrent health check needs a socket. */
 #define DESCRIPTORS_MAX 65536
 
@@ -111,4 +112,10 @@ int sandbox_enter(void)
         if (r != 0)
                 return r;
         return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == -1 ? -errno : 0;
+}
+
+int sandbox_enter_urgent(void)
+{
+        (void)setpriority(PRIO_PROCESS, 0, URGENT_NICE_LEVEL);
+        return sandbox_enter();
 }

@@ -14,6 +14,10 @@ int sandbox_enter(void);
  * executes can still gain CAP_NET_RAW from their file capabilities, but no other capability. */
 int sandbox_enter_for_commands(void);
 
+/* Works like sandbox_enter(), for a process on whose answers leases depend. If permitted, the process keeps a
+ * high priority within the normal scheduling class, so that a busy machine does not lose its lease. */
+int sandbox_enter_urgent(void);
+
 /* Disables core dumps and raises the limit on open descriptors, without dropping any privileges.
  * sandbox_enter() and sandbox_enter_for_commands() also do this. */
 void sandbox_set_limits(void);

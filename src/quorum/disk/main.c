@@ -155,7 +155,7 @@ static int open_and_serve(struct disk *d, char **argv)
                         argv[2], strerror(-error));
                 return report_open_failure(d->x, why);
         }
-        error = sandbox_enter();
+        error = sandbox_enter_urgent();
         if (error) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 

@@ -428,7 +428,7 @@ int main(int argc, char **argv)
         curl_global_init(CURL_GLOBAL_DEFAULT);
         a->curl = curl_easy_init();
         a->require_leader = curl_slist_append(NULL, "Grpc-Metadata-hasleader: true");
-        int error = a->curl ? sandbox_enter() : -ENOMEM;
+        int error = a->curl ? sandbox_enter_urgent() : -ENOMEM;
         if (error) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 

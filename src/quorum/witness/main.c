@@ -111,7 +111,7 @@ static int log_chown_failure(const char *path, int error)
 static int drop_privileges(void)
 {
         char cause[PRIVILEGE_TEXT_SIZE];
-        int error = sandbox_enter();
+        int error = sandbox_enter_urgent();
 
         if (error)
                 log_error("cannot switch to an unprivileged user: %s",

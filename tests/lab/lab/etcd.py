@@ -1,4 +1,4 @@
-"""Debian's etcd on a machine of its own."""
+"""Debian's etcd on a machine of its own. It has a high priority, because the load of the nodes would not slow such a machine."""
 import json
 import os
 import re
@@ -22,7 +22,7 @@ class Etcd:
 
     def start(self, *more):
         self.daemon = self.machine.serve(
-            "etcd", shutil.which("etcd"), "--data-dir", self.data, "--listen-client-urls", self.url,
+            "etcd", shutil.which("nice"), "-n", "-15", shutil.which("etcd"), "--data-dir", self.data, "--listen-client-urls", self.url,
             "--advertise-client-urls", self.url, "--listen-peer-urls", "http://127.0.0.1:2380",
             "--initial-advertise-peer-urls", "http://127.0.0.1:2380",
             "--initial-cluster", "default=http://127.0.0.1:2380", *more)
