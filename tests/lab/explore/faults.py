@@ -327,7 +327,7 @@ class StartedByHand(Action):
 
     @staticmethod
     def applies(s, workload):
-        return workload.is_unit
+        return workload.may_run_twice
 
     def begin(self):
         for node in self.awake():

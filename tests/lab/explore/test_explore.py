@@ -27,6 +27,13 @@ def test_case(path):
     assert not result["property"], describe(s, result, path)
 
 
+def test_fixed_seeds(tmp_path):
+    """These scenarios are short. Choose others if a change of the generator makes them long."""
+    with Search(str(tmp_path), jobs=3) as search:
+        _, failures = search.run(map(scenario.generate, (1355, 3511, 4712)))
+    assert failures == 0, "".join(path.read_text() for path in tmp_path.glob("*.txt"))
+
+
 def test_random_scenarios():
     with Search(os.path.join(build(), "explore"), jobs=3) as search:
         count, failures = search.run(search.new_scenarios(10, choose_seed()))

@@ -136,11 +136,14 @@ class Trial:
         self.fail("recovery", self.unserved() or self.site.workloads, "not served after the last fault")
 
     def is_healthy(self):
-        """An operator clears the failure records, and chooses between diverged files."""
+        """An operator clears the failure records, stops what was started by hand, and chooses between diverged files."""
         statuses = self.site.statuses()
         problems = [p for status in list(statuses.values())[:1] for p in status["problems"]]
         for group in {p["group"] for p in problems if "'haven clear" in p["remedy"] and p["group"]}:
             self.site.haven("clear", group)
+        for p in problems:
+            if p["code"] == "resource-outside-haven" and any(a.name == "started-by-hand" and p["node"] in a.nodes for a in self.actions):
+                self.site.nodes[p["node"]].sh("systemctl stop " + p["group"], check=False)
         if any(p["code"] == "mirror-diverged" for p in problems):
             self.loss_accepted = True
             owners = {p["group"]: g["node"] for p in problems for g in list(statuses.values())[0]["groups"] if g["name"] == p["group"]}

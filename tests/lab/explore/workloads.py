@@ -25,7 +25,7 @@ class Workload:
     port = 80
     loss = None
     is_replicated = needs_strong_quorum = needs_fencing = uses_backend = uses_dependency = holds_lock = is_database = can_break = False
-    is_unit = is_volatile = False
+    may_run_twice = is_volatile = False
     hang_detection = None  # seconds, if haven notices a hang without a check
     start_time = 1
 
@@ -94,7 +94,7 @@ class Process(Workload):
 
 class Service(Process):
     """Keeps its data on a file server, and in memory."""
-    name, kind, port, loss, is_unit = "service", "cached", 7002, 0, True
+    name, kind, port, loss = "service", "cached", 7002, 0
 
     def install(self, server, is_first):
         super().install(server, is_first)
@@ -126,7 +126,7 @@ class TwoMirrors(Mirror):
 
 class Nginx(Workload):
     name = program = "nginx"
-    uses_backend = can_break = is_unit = True
+    uses_backend = can_break = may_run_twice = True
     config = "/etc/nginx/nginx.conf"
 
     @classmethod
