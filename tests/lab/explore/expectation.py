@@ -6,8 +6,8 @@ from .scenario import is_strong
 FAILURE_TIMEOUTS = {"dead = 3s": 3, "profile = default": 0.5, "profile = fast": 0.1, "profile = wan": 5, "profile = auto": 2}
 CHECK_TIMES = {"none": 0, "default": 4, "slow": 18}
 # These actions concern no node's copy of the data.
-HARMLESS_TO_DATA = {"backend-down", "provider-down", "system-upgrade", "arbiter-down", "long-transaction", "started-by-hand", "address-added",
-                    "typing-error"}
+HARMLESS_TO_DATA = {"backend-down", "provider-down", "system-upgrade", "arbiter-down", "long-transaction", "started-by-hand",
+                    "address-added", "typing-error"}
 NODE_FAULTS = ("power", "pause", "cable", "silence", "partition", "packet-loss", "disk-failure", "network-restart", "havend-crash")
 
 
