@@ -272,6 +272,35 @@ static bool is_node_offline(void *user, int node)
                NODE_OFFLINE;
 }
 
+bool core_has_network_link(const struct core *core, int node, instant now)
+{
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                span silent;
+                if (core->settings->slow_links & 1U << link ||
+                    !config_link_is_shared(core->config, link, core->self, node))
+                        continue;
+                enum link_state state =
+                        cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent);
+                if (state == LINK_UP || state == LINK_LATE)
+                        return true;
+        }
+        return false;
+}
+
+static bool is_cut_off(void *user, const char *group, int node)
+{
+        const struct core *core = user;
+        instant now = instant_now();
+
+        if (!core->settings->slow_links || node == core->self || core_has_network_link(core, node, now))
+                return false;
+        int g = config_find_group(core->config, group);
+        enum group_state state =
+                g < 0 ? GROUP_UNKNOWN
+                      : cluster_group_state_on_node(core->cluster, (uint8_t)g, (uint8_t)node, now);
+        return state == GROUP_STOPPING || state == GROUP_STOPPED || state == GROUP_FAILED;
+}
+
 /* Returns whether the node's heartbeats are overdue. The threshold is shorter than the failure timeout, so
  * that the caller can still react to the silence before the node is declared offline and the other nodes
  * act. */
@@ -347,6 +376,7 @@ static int open_modules(struct core *core)
                 .supervisor_fd = core->inherited.liveness_fd,
                 .on_report = core_on_engine_report,
                 .is_offline = is_node_offline,
+                .is_cut_off = is_cut_off,
                 .are_files_in_doubt = are_files_in_doubt,
                 .is_heartbeat_overdue = is_heartbeat_overdue,
                 .last_heard = last_heard,

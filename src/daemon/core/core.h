@@ -222,6 +222,10 @@ struct core {
         bool has_successor;
 };
 
+/* core.c */
+/* Returns whether a network link to the node works. Serial and disk links carry no problem reports and no notes. */
+bool core_has_network_link(const struct core *core, int node, instant now);
+
 /* dispatch.c */
 /* Passes the event to the state machine and carries out the resulting actions. This function reads the clock
  * and sets the event's time.

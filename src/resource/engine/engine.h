@@ -131,6 +131,8 @@ struct engine_setup {
         engine_report_fn *on_report;
         /* Returns true if the cluster considers the node offline. NULL if this information is unavailable. */
         bool (*is_offline)(void *user, int node);
+        /* Returns true if only a serial cable or a disk reaches the node, and the node does not serve the group. May be NULL. */
+        bool (*is_cut_off)(void *user, const char *group, int node);
         /* Returns true if nodes that were declared off might have newer files of the group. May be NULL. */
         bool (*are_files_in_doubt)(void *user, const char *group);
         /* Returns true if the node has missed more than one heartbeat, and might soon be offline. NULL if

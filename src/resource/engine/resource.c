@@ -254,6 +254,14 @@ bool resource_should_be_primary(const struct resource *r)
         return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_PROBING;
 }
 
+bool resource_is_peer_absent(const struct resource *r, int node)
+{
+        const struct engine_setup *s = &r->context->setup;
+
+        return (s->is_offline && s->is_offline(s->user, node)) ||
+               (s->is_cut_off && s->is_cut_off(s->user, r->group, node));
+}
+
 void resource_report(struct resource *r, enum resource_event event, const char *format, ...)
 {
         char text[RESOURCE_TEXT_SIZE];

@@ -274,6 +274,9 @@ bool resource_was_seen_running(const struct resource *r);
 void resource_set_seen_running(struct resource *r, bool seen);
 /* For replicated data: returns true if this node's copy is, or is about to become, the primary. */
 bool resource_should_be_primary(const struct resource *r);
+/* For replicated data: returns true if the node's copy and notes are out of reach. Serial and disk links carry
+ * neither, so a node that has only those is absent as soon as it begins to stop the group. */
+bool resource_is_peer_absent(const struct resource *r, int node);
 const char *resource_state_name(enum resource_state state);
 /* Returns the environment for the resource's programs: the configured variables, PATH, HAVEN_GROUP,
  * HAVEN_RESOURCE, HAVEN_NODE, HAVEN_CLUSTER and HAVEN_EPOCH. With `for_action`, adds LC_ALL=C, because haven

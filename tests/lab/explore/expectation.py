@@ -86,6 +86,7 @@ class Expectation:
         if not workload.is_replicated or not relevant:
             return True
         is_released = not workload.needs_fencing or self.s["arbiter"] == "fence" or relevant[0].name not in NODE_FAULTS
+        is_released |= self.s["arbiter"] == "disk" and relevant[0].name == "cable"  # the node reports its stop through the disk
         return len(relevant) == 1 and len(relevant[0].nodes) <= 1 and is_released
 
     def is_prevented(self, workload):

@@ -334,20 +334,6 @@ static bool link_is_down(const struct core *core, int node, int link, instant no
         return state != LINK_UP && state != LINK_LATE;
 }
 
-/* Returns whether a network link to the node works. Serial and disk links carry no problem reports, so the
- * last report of a node that is reachable only over them may be outdated. */
-static bool has_working_network_link(const struct core *core, int node, instant now)
-{
-        for (int link = 0; link < (int)core->config->link_count; link++) {
-                enum link_type kind = core->config->link[link].type;
-                if (kind != LINK_SERIAL && kind != LINK_DISK &&
-                    config_link_is_shared(core->config, link, core->self, node) &&
-                    !link_is_down(core, node, link, now))
-                        return true;
-        }
-        return false;
-}
-
 static void update_isolation_score(struct core *core, struct neighbor *n, const char *object, instant now)
 {
         bool fails = n->misses > 0 && n->is_essential && !n->error && !is_cluster_node(core, &n->ip);
@@ -365,7 +351,7 @@ static void update_isolation_score(struct core *core, struct neighbor *n, const 
 
                 n->urgent |= down || silent;
                 if (!fails || !is_peer || silent || is_peer_gateway_state_unknown(core, i, n->groups) ||
-                    !has_working_network_link(core, i, now))
+                    !core_has_network_link(core, i, now))
                         n->isolation_score[i] = 0;
                 else if (n->missed && !n->isolated)
                         n->isolation_score[i] += is_new ? ISOLATION_SCORE_NEW_GATEWAY

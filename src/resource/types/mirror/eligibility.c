@@ -17,16 +17,10 @@ static const char *node_name(const struct mirror_resource *m, int node)
         return m->r.context->setup.config->node[node].name;
 }
 
-static bool is_offline(const struct mirror_resource *m, int node)
-{
-        const struct engine_setup *setup = &m->r.context->setup;
-
-        return setup->is_offline && setup->is_offline(setup->user, node);
-}
-
 bool mirror_has_remote_primary(const struct mirror_resource *m)
 {
-        return m->owner >= 0 && m->owner != m->r.context->setup.self && !is_offline(m, m->owner);
+        return m->owner >= 0 && m->owner != m->r.context->setup.self &&
+               !resource_is_peer_absent(&m->r, m->owner);
 }
 
 /* --- The facts --- */
@@ -118,7 +112,7 @@ static void collect_peers(const struct mirror_resource *m, struct mirror_facts *
                         continue;
                 f->peer[f->peer_count++] = (struct mirror_peer){
                         .node = node,
-                        .offline = is_offline(m, node),
+                        .offline = resource_is_peer_absent(&m->r, node),
                         .overdue =
                                 setup->is_heartbeat_overdue && setup->is_heartbeat_overdue(setup->user, node),
                         .heard = setup->last_heard ? setup->last_heard(setup->user, node) : instant_now(),

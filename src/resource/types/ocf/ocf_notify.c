@@ -32,7 +32,7 @@ static bool is_online(const struct resource *r, uint8_t node)
 {
         const struct engine_setup *s = &r->context->setup;
 
-        return node == s->self || !s->is_offline(s->user, node);
+        return node == s->self || !resource_is_peer_absent(r, node);
 }
 
 /* Formats the roles of all instances as this node knows them: 'p' is promoted, 'u' unpromoted, and '-'

@@ -311,10 +311,8 @@ bool ocf_replication_delays_switchover(struct resource *r, struct engine_epoch e
 
 bool ocf_replication_is_accepted_target(const struct promotable_resource *p)
 {
-        const struct engine_setup *s = &p->r.context->setup;
-
         return p->replication.target == TARGET_ACCEPTED && p->role == ROLE_UNPROMOTED &&
-               !s->is_offline(s->user, p->replication.source);
+               !resource_is_peer_absent(&p->r, p->replication.source);
 }
 
 static bool has_caught_up(struct promotable_resource *p)

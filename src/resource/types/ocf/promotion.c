@@ -129,7 +129,7 @@ bool promotion_is_crashed_last_primary(const struct promotable_resource *p)
         /* A node that is offline might be the only one that knows of its promotion. */
         for (size_t i = 0; i < s->config->group[g].node_count; i++)
                 if (s->config->group[g].node[i] != s->self &&
-                    s->is_offline(s->user, s->config->group[g].node[i]))
+                    resource_is_peer_absent(&p->r, s->config->group[g].node[i]))
                         return false;
         return is_last_primary(p, s->self) && promotion_find_primary(p) < 0;
 }
@@ -142,7 +142,7 @@ int promotion_next_peer(const struct promotable_resource *p, int node)
         while (g >= 0 && ++node < (int)s->config->node_count)
                 if (node != s->self &&
                     memchr(s->config->group[g].node, node, s->config->group[g].node_count) &&
-                    !s->is_offline(s->user, node))
+                    !resource_is_peer_absent(&p->r, node))
                         return node;
         return -1;
 }
