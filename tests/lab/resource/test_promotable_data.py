@@ -212,8 +212,8 @@ def fill(node, first, last):
     redis(node, "eval \"for i = %d, %d do redis.call('set', i, i) end\" 0" % (first, last))
 
 
-def start_redis(start):
-    c = start(GROUP % REDIS, REDIS_SETUP)
+def start_redis(start, settings=""):
+    c = start(GROUP % REDIS.replace("}", settings + "}"), REDIS_SETUP)
     first = c.owner("db")
     wait_replica(c, other(first), text=None)
     wait_for(lambda: "master_link_status:up" in redis(c[other(first)], "info replication"), 60, "the replica is connected")
@@ -263,13 +263,13 @@ def test_hung_redis_primary_is_reported(start):
 @needs_redis
 def test_replica_that_still_waits_for_a_new_primary_takes_over_when_that_fails(start):
     """The agent's notify action waits until the replica has connected."""
-    c, first, second = start_redis(start)
+    c, first, second = start_redis(start, "start-timeout = 1h")
     c[second].sh("nft add element inet lab cut { 6379 }")
     c.haven("move", "db", second)
     wait_for(lambda: c[first].sh("pgrep -f 'heartbeat/redi[s] notify'", check=False).stdout, 30, "the agent waits")
     c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
     c.haven("standby", "--force", second)
-    c.wait_group("db", first, timeout=45)
+    c.wait_group("db", first, timeout=120)
 
 
 @needs_redis
