@@ -180,6 +180,9 @@ A write is acknowledged when all synchronous replicas have it. If a replica fail
 recorded that it is no longer synchronous. When the primary fails, a synchronous replica takes over. If none is reachable, the group is
 *blocked* until one returns or an operator accepts the loss, whose size *haven status* shows.
 
+Replication uses the first address of each node. If only that link fails, commits wait for up to 12 seconds, while the nodes find out which
+of them has lost its network. If it is the primary, the replica takes over.
+
 With two nodes and *arbiter fence*, the group is also blocked if one node boots while the other is powered off, because the other might have
 accepted writes meanwhile.
 

@@ -15,6 +15,8 @@
  * haven recognizes the data (replication rule K7). A replica normally writes the marker as soon as it learns
  * that it has joined the set. */
 #define UNMARKED_REPLICA_TIMEOUT span_s(5)
+/* How long the nodes need at most to find out from their gateway which of them has lost its network. */
+#define ISOLATION_DETECTION_TIME span_s(12)
 
 static uint64_t node_bit(uint8_t node)
 {
@@ -135,6 +137,17 @@ static bool is_leaving(const struct cluster *c, uint8_t node)
         return c->peer[node].status.leaving || c->peer[node].status.left;
 }
 
+/* Replication uses the first link. If only that link has failed, the fault can be this node's, and no node could take
+ * over once the replica has been removed. */
+static span replica_response_timeout(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        instant heard = c->peer[node].link[0].heard;
+        bool is_in_doubt = heard.us && instant_reached(c->now, instant_add(heard, c->timing.dead)) &&
+                           !peer_group_report(c, node, g)->degraded && !c->facts[g][node].not_ready;
+
+        return is_in_doubt ? span_max(c->timing.dead, ISOLATION_DETECTION_TIME) : c->timing.dead;
+}
+
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
  * removed after the failure timeout. A replica whose data lacks the marker by which haven recognizes the
  * group's data (replication rule K7) is removed after the failure timeout or UNMARKED_REPLICA_TIMEOUT,
@@ -149,7 +162,8 @@ static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
          * replica. */
         if (node == k->former_owner && !(k->report.responsive & node_bit(node)))
                 return true;
-        return instant_reached(c->now, instant_add(k->responded_at[node], c->timing.dead)) ||
+        return instant_reached(c->now,
+                               instant_add(k->responded_at[node], replica_response_timeout(c, g, node))) ||
                instant_reached(c->now, instant_add(k->marked_at[node],
                                                    span_max(c->timing.dead, UNMARKED_REPLICA_TIMEOUT))) ||
                instant_reached(c->now, instant_add(c->peer[node].silent_from, c->timing.dead));
