@@ -74,6 +74,10 @@ These settings apply to all check types.
 	For a check in a *node* section, the amount that is subtracted from the node's *preference* scores while the check is down. With 0, the
 	node then runs a group only if no healthy node can. Range: 0 to 1000. Default: 0.
 
+*everywhere* = yes|no
+	For a check in a group: with *yes*, the check runs on all nodes of the group, for a service that runs there without haven. A node on
+	which the check is not up runs the group only if no other node can. A failure restarts nothing, and is not recorded. Default: no.
+
 *interval* = _TIME_
 	Time between probes. To start many together, haven can delay a probe by 5% of this time, and at most 100ms. Range: 50ms to 24h.
 	Default: 1s.

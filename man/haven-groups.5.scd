@@ -60,6 +60,16 @@ and stop in reverse order.
 	see _disturbances.md_. With 0s, the group is stopped at once. A group is always stopped instead of frozen if it has no virtual IP, has
 	*exclusive = data*, or contains scripts, OCF agents or file systems. Range: 0s to 1h. Default: 45s.
 
+*keep-connections* = _TIME_
+	How long established TCP connections continue on the former node after a switchover, a failback or *haven standby*. New connections go
+	to the new node at once. The remaining connections are reset when the time has passed, when the former node loses its lease, or when its
+	havend stops or restarts. Range: 0s to 24h. Default: 0s.
+
+	Every resource of the group must be an address or have *warm = yes*. Warm resources, and a group with *everywhere = yes* that is named
+	in *with*, keep running for those connections. The addresses cannot have *provider*, *bgp*, *mac*, *route* or *table*, and the cluster
+	cannot have *gate = off*. The clients' packets must arrive on the address's interface, and the service must listen on the node itself,
+	not behind destination NAT. While a node keeps connections, its own programs reach the virtual IP on that node.
+
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
 	Default: 3 in 5m.
@@ -123,7 +133,8 @@ and stop in reverse order.
 	and any move of A. If one of the linked groups fails on a node, they all leave that node. If no node can run all of them, A runs without
 	the groups that have failed, and those are retried on A's node. A group that you have stopped is ignored.
 
-	If A has *everywhere = yes*, B runs only on nodes where A has not failed. Default: none.
+	If A has *everywhere = yes*, B runs only on nodes where A has not failed. A node ranks last for B while A is not started there, or one
+	of A's checks is not up. Default: none.
 
 *apart* = _LIST_
 	Groups that must never run on the same node as this group (anti-colocation), even if one of them then cannot run at all. It is enough to

@@ -195,6 +195,10 @@ never renamed and their meaning never changes. Clients should ignore members tha
 	The reachable nodes on which the group is starting, running or stopping, separated by spaces, or absent. During a move, it includes the
 	previous node.
 
+*kept_connections*, *kept_on*
+	The number of connections that continue on former nodes of the group (*keep-connections*), and the names of those nodes, separated by
+	spaces. Both are absent if there are none. For many thousands of connections, the number is a lower bound.
+
 *failure*
 	The cause of the group's last failure on the answering node, if that node is in *failed_on* and the cause is known.
 

@@ -205,6 +205,7 @@ at most 63 bytes.
 
 	With *--wait*, the command returns when the groups have started on other nodes and their checks have passed. If one fails there, the
 	command undoes the standby and fails. With *--force*, a group for which no other node is available stays stopped, and nothing is undone.
+	The command also waits for the connections that the node keeps (*keep-connections* in *haven-groups*(5)), and shows their number.
 
 	*--dry-run* prints where each group would go, and fails if the command would be refused. With *--json*, *stops* lists the groups that
 	are the reason.

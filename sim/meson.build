@@ -1,18 +1,18 @@
 sim_sources = files(
   'disturbance.c', 'main.c', 'stats.c', 'scenarios/commits.c', 'scenarios/data_restore.c', 'scenarios/detach.c', 'scenarios/disk_arbiter.c',
   'scenarios/disk_full.c', 'scenarios/etcd_arbiter.c', 'scenarios/fencing.c', 'scenarios/freeze.c', 'scenarios/group_policies.c',
-  'scenarios/large_cluster.c', 'scenarios/leases.c', 'scenarios/locks.c', 'scenarios/maintenance.c', 'scenarios/majority.c',
-  'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/mirror_model.c', 'scenarios/mirrors.c',
+  'scenarios/kept_connections.c', 'scenarios/large_cluster.c', 'scenarios/leases.c', 'scenarios/locks.c', 'scenarios/maintenance.c',
+  'scenarios/majority.c', 'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/mirror_model.c', 'scenarios/mirrors.c',
   '../src/resource/mirror/manifest/timelines.c', 'scenarios/operations.c', 'scenarios/ownership.c', 'scenarios/placement.c',
   'scenarios/prerequisites.c', 'scenarios/replica_modes.c', 'scenarios/replication.c', 'scenarios/replication_helpers.c',
-  'scenarios/forced_quorum.c', 'scenarios/planned.c', 'scenarios/recovery.c',
-  'scenarios/restart_cost.c', 'scenarios/runner.c', 'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c',
-  'scenarios/tuning.c', 'scenarios/weak_arbiter.c', 'scenarios/witness.c', 'schedule/availability.c',
-  'schedule/faults.c', 'schedule/generate.c', 'schedule/jitter.c',
-  'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_change.c', 'world/arbiter_model.c',
-  'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c', 'world/event_queue.c',
-  'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c', 'world/machine.c', 'world/membership.c',
-  'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c', 'world/timeline.c', 'world/witness.c',
+  'scenarios/forced_quorum.c', 'scenarios/planned.c', 'scenarios/recovery.c', 'scenarios/restart_cost.c', 'scenarios/runner.c',
+  'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c', 'scenarios/tuning.c', 'scenarios/weak_arbiter.c',
+  'scenarios/witness.c', 'schedule/availability.c', 'schedule/faults.c', 'schedule/generate.c', 'schedule/jitter.c',
+  'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_change.c',
+  'world/arbiter_model.c', 'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c',
+  'world/event_queue.c', 'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c',
+  'world/machine.c', 'world/membership.c', 'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c',
+  'world/timeline.c', 'world/witness.c',
   'world/world.c')
 
 # The simulator runs hours of virtual time, so the unmodified cluster state machine is recompiled with full optimization. A

@@ -25,9 +25,9 @@ struct scenario {
 extern const struct scenario scenarios_safety_rules[], scenarios_majority[], scenarios_weak_arbiter[],
         scenarios_operations[], scenarios_fencing[], scenarios_witness[], scenarios_membership[],
         scenarios_disk_arbiter[], scenarios_large_cluster[], scenarios_placement[], scenarios_ownership[],
-        scenarios_leases[], scenarios_commits[], scenarios_strong_arbiter[], scenarios_etcd_arbiter[],
-        scenarios_prerequisites[], scenarios_disk_full[], scenarios_slow_actions[], scenarios_tuning[],
-        scenarios_restart_cost[], scenarios_replication[], scenarios_data_restore[],
+        scenarios_leases[], scenarios_kept_connections[], scenarios_commits[], scenarios_strong_arbiter[],
+        scenarios_etcd_arbiter[], scenarios_prerequisites[], scenarios_disk_full[], scenarios_slow_actions[],
+        scenarios_tuning[], scenarios_restart_cost[], scenarios_replication[], scenarios_data_restore[],
         scenarios_replica_modes[], scenarios_locks[], scenarios_group_policies[], scenarios_detach[],
         scenarios_maintenance[], scenarios_migration[], scenarios_freeze[], scenarios_mirrors[],
         scenarios_recovery[], scenarios_forced_quorum[], scenarios_planned[];

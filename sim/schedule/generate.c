@@ -139,6 +139,8 @@ struct world_config schedule_generate_world_config(const struct schedule_options
                 c.uses_epoch = kind / 71 % 4 == 0;
                 c.initial_variant = c.replicated && kind / 73 % 2; /* group0 does not fail back */
         }
+        if (!c.replicated && !c.exclusive_data && kind / 79 % 3 == 0)
+                c.keep_connections = span_s(2);
         c.failures_persist = o->recovery;
         c.remote_start = o->recovery && kind / 83 % 3 == 0;
         c.old_release = o->recovery ? 0 : c.old_release;

@@ -449,6 +449,17 @@ static void check_no_ended_epoch_runs(struct world *w, const struct machine *m)
 /* Checks the invariants after each step of a node's state machine. No group may run under an epoch that has
  * ended (invariant I1). Each term has at most one leader, and no committed version of the replicated state is
  * lost or changed (invariant I3). */
+/* Rule 50. The filter in the kernel covers the time in which haven-core does not run. */
+static void check_kept_connections(struct world *w, struct machine *m)
+{
+        for (uint8_t g = 0; g < machine_settings(w, m)->group_count; g++)
+                if (m->held[g].keeping &&
+                    !instant_before(machine_clock(w, m), cluster_get_shared_state(m->cluster)->lease_end))
+                        world_record_node_violation(w, VIOLATION_TWO_OWNERS,
+                                                    "a node keeps connections without a lease",
+                                                    machine_index(w, m), NODE_NONE);
+}
+
 void world_check_invariants(struct world *w, struct machine *m)
 {
         const struct document *d = cluster_document(m->cluster);
@@ -456,6 +467,7 @@ void world_check_invariants(struct world *w, struct machine *m)
              elected = leads && (!m->seen_leading || m->seen_term != m->shared_state.term);
 
         check_no_ended_epoch_runs(w, m);
+        check_kept_connections(w, m);
         if (!uses_weak_arbiter(w)) {
                 if (elected) {
                         check_single_leader(w, m);

@@ -68,6 +68,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         group->failback = (g + (file & 1)) % 2 ? FAILBACK_NEVER : FAILBACK_IMMEDIATE;
         group->forgive_after = c->failures_persist ? SPAN_ZERO : span_s(5);
         group->load = 1;
+        group->keeps_connections = c->keep_connections.us && !group->everywhere;
         group->migrates = c->migrates && g == 0;
         if (c->constraints & CONSTRAINT_SAME_NODE && g < 2)
                 group->with = 3;
@@ -399,7 +400,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         w->started[a->group] = h->started = h->frozen ? h->started : w->now;
         took = h->frozen ? span_ms(1) : span_add(took, w->config.start_min);
         h->start_time = took;
-        h->frozen = h->stopping = false;
+        h->frozen = h->stopping = h->keeping = false;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_group_held(w, m, a->group, true);
@@ -424,8 +425,13 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
         if (sim_db_is_replicated(w, a->group))
                 sim_db_request_demotion(w, m, a->group);
         sim_supervisor_update_deadline(w, m);
-        if (a->release_early)
+        m->held[a->group].keeping = false;
+        if (a->keep_connections)
+                schedule_group_result(w, m, a->group, span_min(took, span_us(500)), CLUSTER_EV_KEPT);
+        if (a->release_early || a->keep_connections)
                 schedule_group_result(w, m, a->group, span_min(took, span_ms(1)), CLUSTER_EV_RELEASED);
+        if (a->keep_connections)
+                took = span_add(took, w->config.keep_connections);
         schedule_group_result(w, m, a->group, took,
                               world_random_bool(w, m->faults.stop_fails) ? CLUSTER_EV_STOP_FAILED
                                                                          : CLUSTER_EV_STOPPED);
@@ -631,6 +637,9 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
         world_record_partition_time(w);
         m->incarnation++;
         m->core_up = true;
+        for (uint8_t g = 0; g < WORLD_GROUPS_MAX; g++)
+                m->held[g].keeping =
+                        false; /* The new core's filter blocks the addresses that are not held. */
         m->paused = m->saving = m->detached = false;
         memset(m->window, 0, sizeof(m->window));
         choose_config_variant(w, m);

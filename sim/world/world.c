@@ -162,7 +162,10 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
                 sim_db_request_demotion(w, m, h->group);
                 sim_db_on_group_stopped(w, m, h->group);
         }
-        if (h->result != CLUSTER_EV_MIGRATED && h->result != CLUSTER_EV_RELEASED)
+        held->keeping = h->result == CLUSTER_EV_KEPT || (held->keeping && h->result != CLUSTER_EV_STOPPED &&
+                                                         h->result != CLUSTER_EV_STOP_FAILED);
+        if (h->result != CLUSTER_EV_MIGRATED && h->result != CLUSTER_EV_RELEASED &&
+            h->result != CLUSTER_EV_KEPT)
                 held->starting = held->stopping = false;
         if (h->group >= machine_settings(w, m)->group_count && h->group != WORLD_LOCK_INDEX)
                 return;
@@ -173,6 +176,7 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
                                         .lock = h->group == WORLD_LOCK_INDEX ? world_lock_id() : 0,
                                         .epoch = h->epoch,
                                         .yes = h->yes,
+                                        .kept = 1,
                                         .text = "in the simulator"});
         if (h->group == WORLD_LOCK_INDEX &&
             !m->requests_lock) /* The program withdrew its lock request while the lock was being granted. */

@@ -63,9 +63,10 @@ struct world_config {
         span start_min; /* added to each start, but not to the resumption of a frozen group */
         /* The settings `freeze-timeout` and `failover-delay` of all groups that have a single owner. */
         span freeze_timeout, failover_delay;
-        bool uses_epoch;   /* Each group has a process that uses HAVEN_EPOCH as a fencing token. */
-        bool remote_start; /* a cloud provider moves the addresses of the groups */
-        double drift;      /* maximum drift of a node's clock, normally 0.01 */
+        span keep_connections; /* the setting of all groups that have a single owner; connections last that long */
+        bool uses_epoch;       /* Each group has a process that uses HAVEN_EPOCH as a fencing token. */
+        bool remote_start;             /* a cloud provider moves the addresses of the groups */
+        double drift;                  /* maximum drift of a node's clock, normally 0.01 */
         double clock[WORLD_NODES_MAX]; /* drift of each node's clock, -0.01 to 0.01; 0: random */
         /* The groups have data that only one node may use at a time, so a failover needs proof that the owner
          * has stopped. */

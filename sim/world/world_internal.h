@@ -97,6 +97,7 @@ struct sim_group_state {
         bool frozen;    /* the processes exist, but are frozen */
         bool waiting;   /* the start is waiting for a missing prerequisite */
         bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
+        bool keeping;   /* the group is released, and its connections continue */
         bool orphan;    /* left by a havend that died, and unknown to any supervisor */
         struct epoch epoch;
         /* The epoch under which the processes were started. Resuming a frozen group does not change it. */

@@ -156,6 +156,8 @@ struct view_group {
                  /* Names of the reachable nodes on which any part of the group is active, including starting
                   * or stopping. */
                  NAME_SIZE];
+        uint32_t kept_connections;   /* The connections that former owners still serve. */
+        char kept_on[4 * NAME_SIZE]; /* The names of those nodes, or "". */
         /* If this node is listed in `failed_on`, the cause of the failure here; otherwise "". */
         char failure[352];
         char maintenance[16]; /* The object that is in maintenance: "group", "resource", "node" or "". */

@@ -194,6 +194,10 @@ static void add_group_json(json_t *groups, const struct view_group *g)
         set_text(group, "failure", g->failure);
         if (g->running_on[0])
                 set_text(group, "running_on", g->running_on);
+        if (g->kept_connections) {
+                json_object_set_new(group, "kept_connections", json_integer(g->kept_connections));
+                set_text(group, "kept_on", g->kept_on);
+        }
         if (g->maintenance[0])
                 set_text(group, "maintenance", g->maintenance);
         add_eligibility_json(group, g);
@@ -467,6 +471,8 @@ static void group_from_json(const json_t *group, struct view_group *g)
         GET_STRING(group, "code", g->code);
         GET_STRING(group, "failure", g->failure);
         GET_STRING(group, "running_on", g->running_on);
+        g->kept_connections = (uint32_t)json_get_integer_or(group, "kept_connections", 0);
+        GET_STRING(group, "kept_on", g->kept_on);
         GET_STRING(group, "maintenance", g->maintenance);
         eligibility_from_json(group, g);
         failover_forecast_from_json(group, &g->forecast);

@@ -432,6 +432,17 @@ static void print_last_failover_drill(const struct styled_output *p, const struc
         fprintf(p->to, ": outage of %s\n", view_format_age(d->outage_us, outage));
 }
 
+static void print_kept_connections(const struct styled_output *p, const struct view_group *g, int indent)
+{
+        if (g->kept_connections == 0)
+                return;
+        print_spaces(p, indent);
+        fprintf(p->to, "%u earlier %s on ", g->kept_connections,
+                g->kept_connections == 1 ? "connection continues" : "connections continue");
+        text_print_sanitized(p->to, g->kept_on);
+        fputc('\n', p->to);
+}
+
 static void print_failure(const struct styled_output *p, const struct view_group *g, int indent)
 {
         if (!g->failed_on[0])
@@ -549,6 +560,7 @@ static void print_group(const struct styled_output *p, const struct view_group *
                 text_print_sanitized(p->to, g->text);
         }
         fputc('\n', p->to);
+        print_kept_connections(p, g, indent);
         print_failure(p, g, indent);
         print_last_failover_drill(p, &g->drill, indent);
         if (plain)

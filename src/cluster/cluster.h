@@ -145,6 +145,8 @@ enum cluster_event_type {
         CLUSTER_EV_ELIGIBILITY,
         /* This node has begun (`yes` is true) or finished a local restart of resources of a running group. */
         CLUSTER_EV_RESTARTING,
+        /* This node keeps `kept` connections of the group. The first report precedes CLUSTER_EV_RELEASED. */
+        CLUSTER_EV_KEPT,
         /* An ACTION_MIGRATE_* has ended, and `yes` means success. After a failure on the source, the resource
          * is still running there. */
         CLUSTER_EV_MIGRATED,
@@ -232,7 +234,8 @@ struct cluster_event {
          * `text` gives the reason. */
         const struct arbiter_reply *arbiter;
         struct cluster_command command;
-        uint8_t node;     /* CLUSTER_EV_FENCED: the node that was to be powered off */
+        uint8_t node; /* CLUSTER_EV_FENCED: the node that was to be powered off */
+        uint32_t kept;
         uint16_t penalty; /* CLUSTER_EV_PENALTY: the reduction of this node's preference score */
         span wait;        /* CLUSTER_EV_WATCHDOG: longest time from the end of a lease to the reset */
         enum replica_data_state replica_state; /* for CLUSTER_EV_REPLICA_STATE */
@@ -284,6 +287,9 @@ struct cluster_action {
         /* For ACTION_STOP: remove the virtual IPs and report CLUSTER_EV_RELEASED before stopping the other
          * resources (rule 45). */
         bool release_early;
+        /* For ACTION_STOP: keep the established connections after CLUSTER_EV_RELEASED (rule 50). Any other stop
+         * ends them. */
+        bool keep_connections;
 };
 
 /* The types of logged events. Each type has a stable name that scripts may rely on. */
@@ -461,6 +467,8 @@ bool cluster_may_have_migrated_away(const struct cluster *c, uint8_t group);
 /* Returns whether this node is restarting resources of the group, as last reported by
  * CLUSTER_EV_RESTARTING. */
 bool cluster_is_group_restarting(const struct cluster *c, uint8_t group);
+/* Returns the number of connections that the node keeps of a group that has left it; 0 if it is offline. */
+uint32_t cluster_kept_connections(const struct cluster *c, uint8_t group, uint8_t node);
 /* Returns whether the group has failed on every node that could run it, and haven is retrying it. This stays
  * true until a retry has run for a minute. */
 bool cluster_is_retrying_group(const struct cluster *c, uint8_t group);

@@ -103,6 +103,7 @@ struct group_ownership {
         bool links_down;
         enum verification verification;
         bool pinned;
+        uint32_t kept; /* see group_report.kept */
         /* The node that is handing the group over to this node under the epoch `handed_over`. */
         uint8_t source;
         struct epoch handed_over;

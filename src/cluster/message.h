@@ -201,6 +201,8 @@ struct group_report {
         enum verification verification; /* always VERIFICATION_PASSED from an older release */
         /* The group runs on that node, and a switchover would do harm now, for example to a long database write. */
         bool pinned;
+        /* The number of connections that the node keeps after it has released the group (groups/keep.c). */
+        uint32_t kept;
 };
 
 /* The types of operator commands, which a node forwards to the leader. */

@@ -50,8 +50,9 @@ struct cluster_group {
         /* How long the group's processes may stay frozen after a loss of the lease or the network
          * (freeze/freeze.h). With 0, the group is stopped instead of frozen. */
         span freeze_timeout;
-        span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
-        bool mirrors;        /* the group replicates directories */
+        bool keeps_connections; /* the setting `keep-connections` is not 0s */
+        span failover_delay;    /* how long after the owner's last heartbeat a failover may begin */
+        bool mirrors;           /* the group replicates directories */
         /* The group has a program without `resumable = yes`. If frozen, the group cannot resume under another
          * epoch, because the program's memory and its HAVEN_EPOCH would be outdated. */
         bool unresumable;

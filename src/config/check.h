@@ -229,6 +229,7 @@ struct config_check {
         /* Amount that is subtracted from the node's preference score while the check is down. If 0, a check
          * that is down makes the node ineligible to run the group instead. */
         int penalty;
+        bool everywhere; /* For a check of a group: it runs on all nodes of the group, and only ranks them. */
         struct ip source; /* Source address; with family 0, the kernel chooses. */
         /* Target address; family 0 if the type needs none, or if the URL or `host` names the target. */
         struct ip ip;

@@ -62,6 +62,7 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->gives_up = from->gives_up;
         to->definition = from->digest;
         to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
+        to->keeps_connections = from->keep_connections.us > 0;
         to->unresumable = config_group_is_unresumable(from);
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);

@@ -168,6 +168,7 @@ struct config_group {
         bool gives_up;   /* The group is not retried on a node that has a failure record. */
         uint32_t digest; /* Digest of the group's canonical text. Never 0. */
         span freeze_timeout, failover_delay;
+        span keep_connections;
         enum exclusive_mode exclusive;
         bool accept_split;
         enum initial_state initial_state;

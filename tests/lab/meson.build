@@ -55,6 +55,7 @@ lab_files = [
   'resource/database/postgresql_fetch',
   'resource/database/database_guides', 'resource/database/database_frozen', 'resource/database/postgresql_history', 'net/bgp', 'net/serial',
   'monitor/udp_kinds', 'cluster/pace', 'cluster/reload', 'resource/resource_safety', 'cluster/shutdown', 'cluster/detach', 'cluster/freeze',
+  'net/keep_connections', 'cluster/everywhere_services',
   'cluster/restart_cost', 'resource/nfsv3', 'cluster/not_yet', 'resource/director/realserver', 'resource/director/ready_directors',
   'net/ready_addresses', 'resource/ready_programs', 'monitor/check_users', 'resource/vanished', 'tools/journal', 'monitor/problems',
   'cluster/containers', 'cluster/crashes', 'tools/jobs', 'tools/secrets', 'cluster/waiting', 'tools/apply_outcomes', 'tools/web_access',

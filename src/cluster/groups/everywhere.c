@@ -10,6 +10,7 @@
  * changes it. A group changes to `everywhere` when all of its former owners have stopped it. It changes to a
  * single owner when every node has reported that it runs no part of the group. */
 #include "cluster/cluster_internal.h"
+#include "cluster/groups/keep.h"
 #include "cluster/groups/policies.h"
 
 #include "cluster/placement/placement.h"
@@ -152,9 +153,11 @@ static bool should_run_here(const struct cluster *c, uint8_t g, const struct ass
  *  - The group has the setting `instances`, and no operator has stopped it. Dependents can use any instance. */
 static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return c->ownership[g].state == OWNERSHIP_FAILED || !a || a->run_mode != GROUP_EVERYWHERE ||
-               (c->settings->group[g].instances && a->admin == GROUP_ENABLED) ||
-               !start_order_has_active_dependent(c, g, a->admin == GROUP_ENABLED);
+        if (c->ownership[g].state == OWNERSHIP_FAILED || !a || a->run_mode != GROUP_EVERYWHERE)
+                return true;
+        return !keep_needs_instance(c, g) &&
+               ((c->settings->group[g].instances && a->admin == GROUP_ENABLED) ||
+                !start_order_has_active_dependent(c, g, a->admin == GROUP_ENABLED));
 }
 
 void everywhere_update_local_state(struct cluster *c, uint8_t g)

@@ -10,6 +10,7 @@
  * (released but still frozen) goes from STOPPING to WARM (freeze/park.h). */
 #include "cluster/groups/ownership.h"
 
+#include "cluster/groups/keep.h"
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"
 
@@ -39,8 +40,9 @@ static const unsigned allowed_transitions[] = {
         [OWNERSHIP_STARTED] = STATE_BIT(OWNERSHIP_STARTING) | STATE_BIT(OWNERSHIP_FAILED) |
                               STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
         [OWNERSHIP_FAILED] = STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
-        [OWNERSHIP_STOPPING] = STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE) |
-                               STATE_BIT(OWNERSHIP_WARM), /* WARM: only if still frozen */
+        [OWNERSHIP_STOPPING] =
+                STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE) |
+                STATE_BIT(OWNERSHIP_WARM), /* WARM: only if still frozen, or keeping connections */
         [OWNERSHIP_STOP_FAILED] = STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE),
 };
 
@@ -49,7 +51,7 @@ void ownership_set_state(struct cluster *c, uint8_t g, enum ownership_state hold
         assert(allowed_transitions[c->ownership[g].state] & STATE_BIT(hold));
         restart_cost_time_start_or_stop(c, g, hold);
         assert(c->ownership[g].state != OWNERSHIP_STOPPING || hold != OWNERSHIP_WARM ||
-               is_frozen_for_failback(c, g));
+               is_frozen_for_failback(c, g) || c->ownership[g].kept);
         if (hold != OWNERSHIP_WARM && (hold != OWNERSHIP_STOPPING || c->ownership[g].state == OWNERSHIP_WARM))
                 c->ownership[g].freezing.parked = (struct epoch){0};
         c->ownership[g].state = hold;
@@ -118,6 +120,7 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .freeze = freeze_reported_phase(c, g),
                 .verification = t->verification,
                 .pinned = t->pinned,
+                .kept = t->kept,
                 .migration = phase,
                 .migration_epoch = phase ? t->migration.record.epoch : (struct epoch){0}};
 }
@@ -140,6 +143,7 @@ static struct cluster_action *begin_stop(struct cluster *c, uint8_t g, const cha
         t->released = t->state == OWNERSHIP_WARM;
         cluster_log(c, EVENT_TRACE, CODE_NONE, group_name_at(c, g), "stopping the group: %s", why);
         t->stop_reason = why;
+        t->kept = 0;
         ownership_set_state(c, g, OWNERSHIP_STOPPING);
         migration_on_group_stopping(c, g);
         /* The stop is deferred while a migrated resource may still arrive (rule 37). */
@@ -344,6 +348,7 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
         t->start_failed = t->refused = t->primary_exited = t->adopted = false;
         t->providers = restart_with_provider_digests(c, g);
         t->migration.phase = MIGRATION_NONE;
+        t->kept = 0;
         bool parked = is_frozen_for_failback(c, g);
         if (parked)
                 park_resume(c, g);
@@ -400,7 +405,11 @@ static void hand_over_group(struct cluster *c, uint8_t g, const struct assignmen
         const char *why = a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
                                                 : ownership_switchover_reason;
 
-        if (!freeze_begin_for_move(c, g))
+        if (freeze_begin_for_move(c, g))
+                return;
+        if (keep_is_allowed(c, g, a))
+                begin_stop(c, g, why)->keep_connections = true;
+        else
                 begin_stop(c, g, why)->release_early = freeze_may_release_before_stop(c, g, a);
 }
 
@@ -514,6 +523,25 @@ static void update_parked_group(struct cluster *c, uint8_t g, const struct assig
         ownership_set_state(c, g, OWNERSHIP_WARM);
 }
 
+/* A group that returns to a node that still keeps its connections does not finish its stop. As for a parked
+ * group, the leader must first have recorded the release. */
+static void update_stopping_group(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        struct group_ownership *t = &c->ownership[g];
+        struct epoch epoch;
+
+        keep_update_group(c, g);
+        if (t->kept == 0 || !t->released)
+                return;
+        ownership_mark_unheld_epochs_ended(c, g, a);
+        if (!find_epoch_to_start(c, g, &epoch) || has_own_unconfirmed_stop(c, a) || is_self(c, a->from))
+                return;
+        t->epoch = epoch;
+        t->released = t->warm_ready = false;
+        ownership_set_state(c, g, OWNERSHIP_WARM);
+        cluster_add_action(c, ACTION_WARM, g, epoch, false);
+}
+
 static void update_group(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
@@ -562,7 +590,7 @@ static void update_group(struct cluster *c, uint8_t g)
         case OWNERSHIP_STARTED:
         case OWNERSHIP_FAILED: update_held_group(c, g, a); return;
         case OWNERSHIP_STOP_FAILED: ownership_retry_stop(c, g); return;
-        case OWNERSHIP_STOPPING: return;
+        case OWNERSHIP_STOPPING: update_stopping_group(c, g, a); return;
         }
 }
 

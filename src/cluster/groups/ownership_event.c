@@ -13,6 +13,7 @@ static void end_ownership(struct cluster *c, uint8_t g)
 
         ownership_seal_epoch(t, t->epoch);
         t->released = t->warm_ready = false;
+        t->kept = 0;
         ownership_set_state(c, g, OWNERSHIP_NONE);
 }
 
@@ -135,6 +136,7 @@ static bool is_event_expected(const struct group_ownership *t, const struct clus
         case CLUSTER_EV_FAILED:
                 return (t->state == OWNERSHIP_STARTED || t->state == OWNERSHIP_STARTING) &&
                        epoch_equal(t->epoch, event->epoch);
+        case CLUSTER_EV_KEPT: return t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_WARM;
         case CLUSTER_EV_RELEASED: return t->state == OWNERSHIP_STOPPING;
         case CLUSTER_EV_STOPPED: return t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED;
         case CLUSTER_EV_STOP_FAILED: return t->state != OWNERSHIP_NONE;
@@ -185,6 +187,10 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
                 break;
         case CLUSTER_EV_FROZEN: freeze_handle_event(c, g, event); break;
         case CLUSTER_EV_EPOCH_ENDED: on_epoch_ended(c, g, text); break;
+        case CLUSTER_EV_KEPT:
+                c->changed |= t->kept != event->kept;
+                t->kept = event->kept;
+                break;
         case CLUSTER_EV_RELEASED:
                 t->released = true;
                 c->changed = true;

@@ -138,21 +138,6 @@ static void format_delay(const struct config_setting *w, const struct setting_ta
 
 const struct value_type value_type_delays = {"delays", parse_delay, format_delay};
 
-static int parse_optional_bool(const struct config_setting *w, const struct setting_target *to,
-                               const char *text, char *why, size_t size)
-{
-        return value_type_bool.parse(w, to, text, why, size);
-}
-
-static void format_optional_bool(const struct config_setting *w, const struct setting_target *from,
-                                 struct value_strings *to)
-{
-        if (*SETTING_FIELD(bool, w, from))
-                value_type_bool.format(w, from, to);
-}
-
-const struct value_type value_type_optional_bool = {"yes or no", parse_optional_bool, format_optional_bool};
-
 struct config_replica config_replica_for_node(const struct config_resource *database, const char *node)
 {
         struct config_replica found = {0};

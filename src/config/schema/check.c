@@ -3,6 +3,7 @@
 #include "config/schema/schema.h"
 
 #include "base/text.h"
+#include "config/resource/replicas.h"
 
 #define MS     1000LL
 #define SECOND 1000000LL
@@ -30,6 +31,9 @@ const struct config_setting schema_check_settings[] = {
         {"check", "penalty", &value_type_penalty, .offset = CHECK_OFFSET(penalty), .min = 0, .max = 1000,
          .default_value = "0", .help = "amount subtracted from the node's preference while the check fails",
          .original_default = ""},
+        {"check", "everywhere", &value_type_optional_bool, .offset = CHECK_OFFSET(everywhere),
+         .default_value = "no", .original_default = "",
+         .help = "whether a group's check runs on all nodes of the group"},
 
         {"check tcp", "address", &value_type_host, .required = true, .defaults_to_host = true,
          .offset = CHECK_OFFSET(ip), .help = "host to connect to"},

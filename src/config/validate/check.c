@@ -309,8 +309,18 @@ static void reject_penalty_setting(struct config_tree *t, const struct config_ch
                         k->name);
 }
 
+void config_reject_everywhere_check(struct config_tree *t, const struct config_check *k)
+{
+        if (k->everywhere)
+                config_error(
+                        t, k->place,
+                        "check %s: 'everywhere' applies only to the checks of a group that runs on one node at a time; remove the setting",
+                        k->name);
+}
+
 void config_validate_node_check(struct config_tree *t, const struct config_check *k)
 {
+        config_reject_everywhere_check(t, k);
         validate_check_timing(t, k, true);
         validate_check_settings(t, k);
 }
@@ -324,6 +334,7 @@ void config_validate_check(struct config_tree *t, const struct config_check *k)
 
 void config_validate_pool_check(struct config_tree *t, const struct config_check *k)
 {
+        config_reject_everywhere_check(t, k);
         warn_about_pool_check_timing(t, k);
         if (!config_is_strict())
                 return;

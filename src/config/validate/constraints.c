@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/cluster_settings.h"
+#include "config/resource/mac.h"
 #include "config/schema/schema.h"
 #include "config/validate/capacity.h"
 #include "config/validate/failure_actions.h"
@@ -229,6 +230,46 @@ static void validate_everywhere_group(struct config_tree *t, const struct config
                         group->name, c->group[__builtin_ctzll(s->group[g].apart)].name);
 }
 
+/* Returns why the connections of a group with this resource cannot be kept, or NULL. */
+static const char *find_obstacle_to_keeping(const struct config_resource *r)
+{
+        if (r->kind != RESOURCE_ADDRESS)
+                return r->warm ? NULL
+                               : "it must stop before the other node starts; set 'warm = yes', or run it in a group with 'everywhere = yes'";
+        if (r->address.provider.type != PROVIDER_NONE || r->address.bgp.daemon)
+                return "the network routes it to one node, so the nodes cannot pass its packets to each other";
+        if (config_has_virtual_mac(r))
+                return "it has a virtual MAC address";
+        return r->address.route_count || r->address.table ? "its routes cannot stay on the former node"
+                                                          : NULL;
+}
+
+static void validate_kept_connections(struct config_tree *t, const struct config *c,
+                                      const struct config_group *g)
+{
+        bool has_address = false;
+
+        if (g->keep_connections.us == 0)
+                return;
+        struct config_location place = config_setting_location(t, g, "keep-connections");
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
+                has_address |= r->kind == RESOURCE_ADDRESS;
+                if (find_obstacle_to_keeping(r))
+                        config_error(t, place,
+                                     "group %s: keep-connections cannot be used with %s %s, because %s",
+                                     g->name, config_resource_type_name(r->kind), r->name,
+                                     find_obstacle_to_keeping(r));
+        }
+        const char *why = g->everywhere                      ? "the group runs on all of its nodes"
+                          : !has_address                     ? "the group has no virtual IP"
+                          : c->gate == LEASE_GATE_POLICY_OFF ? "the cluster has 'gate = off'"
+                                                             : NULL;
+        if (why)
+                config_error(t, place,
+                             "group %s: keep-connections cannot be used, because %s; remove the setting",
+                             g->name, why);
+}
+
 void config_validate_constraints(struct config_tree *t, const struct config *c)
 {
         struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
@@ -248,6 +289,7 @@ void config_validate_constraints(struct config_tree *t, const struct config *c)
                         config_validate_read_replicas(t, c, s, g);
                         config_validate_failure_actions(t, c, group);
                         config_validate_freeze(t, c, s, g);
+                        validate_kept_connections(t, c, group);
                         config_validate_migration(t, c, group);
                         config_validate_instances(t, c, group);
                 }

@@ -250,8 +250,11 @@ static void validate_group(struct config_tree *t, const struct config *c, size_t
                         "ocf %s: warm = yes starts the resource on the new node before it has stopped on the "
                         "old node, which would corrupt its data; remove 'warm'",
                         data->name);
-        for (size_t i = 0; i < g->check_count; i++)
+        for (size_t i = 0; i < g->check_count; i++) {
                 config_validate_check(t, &g->check[i]);
+                if (g->everywhere)
+                        config_reject_everywhere_check(t, &g->check[i]);
+        }
 }
 
 /* Rejects an arbiter disk whose failure timeout (`dead`) is shorter than the cluster's. A lease that was

@@ -16,6 +16,7 @@ void config_validate_links(struct config_tree *t, const struct config *c);
 const char *config_host_address_error(const struct ip *ip);
 /* Validates a check of a group or a watch. This function and the next two are defined in check.c. */
 void config_validate_check(struct config_tree *t, const struct config_check *k);
+void config_reject_everywhere_check(struct config_tree *t, const struct config_check *k);
 /* Validates a check of a node. */
 void config_validate_node_check(struct config_tree *t, const struct config_check *k);
 /* Validates a check of a director's pool. Earlier releases did not validate these checks, so errors are

@@ -121,8 +121,10 @@ static void validate_watch(struct config_tree *t, const struct config *c, const 
                 /* Each host has its own copy of the check. The copies differ only in their target, so
                  * validating the first is enough. */
                 for (size_t k = 0; k < w->service[i].check_count; k++)
-                        if (w->host_count > 0 && w->service[i].check[k].check[0])
+                        if (w->host_count > 0 && w->service[i].check[k].check[0]) {
                                 config_validate_check(t, w->service[i].check[k].check[0]);
+                                config_reject_everywhere_check(t, w->service[i].check[k].check[0]);
+                        }
         }
 }
 

@@ -100,10 +100,11 @@ struct core {
         struct group_id_set {
                 size_t count;
                 uint32_t id[GROUPS_MAX];
-        } unable,              /* the group's resources cannot run on this node */
-                disk_full,     /* the group's database has run out of disk space */
-                outdated,      /* another node has newer data of the group */
-                lagging,       /* the group reads from a local replica that lags too much */
+        } unable,          /* the group's resources cannot run on this node */
+                disk_full, /* the group's database has run out of disk space */
+                outdated,  /* another node has newer data of the group */
+                unserved, /* a check with `everywhere`, or a local instance that the group needs, is not up */
+                lagging,  /* the group reads from a local replica that lags too much */
                 reads_primary; /* the group prefers a replica, but this node is the primary */
         struct pinger *pinger; /* NULL unless the arbiter is `ping` */
         struct fencer *fencer;
@@ -118,6 +119,11 @@ struct core {
          * the memory shared with the supervisor. */
         int32_t watchdog_state;
         struct group_runtime {
+                /* The last stop may keep connections, so the group's entries in shared memory outlast its release. */
+                bool keeps_connections;
+                bool had_keep_setting; /* at the last core_keep_update() */
+                /* The group has not run from `down_since` until `down_seen_at` (problems/groups.c). */
+                instant down_since, down_seen_at;
                 /* Time of the group's last start or restart, possibly by an earlier haven-core; 0 if
                  * unknown. */
                 instant at;

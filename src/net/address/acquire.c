@@ -39,8 +39,12 @@ static int add_to_kernel(struct address *a, instant now)
                 r = vmac_allow_traffic(a);
         if (r == 0)
                 r = vip_write_to_kernel(a, now);
+        if (r < 0 && a->kept)
+                (void)vip_gate_add_address(t, &a->ip, a->prefix, false);
         if (r < 0)
                 address_mark_removed_in_gate(a);
+        else
+                a->kept = 0;
         return r;
 }
 

@@ -48,8 +48,8 @@ void address_emit_event(struct address *a, enum address_event event, const char 
 static void cancel_tasks_and_listening(struct address *a)
 {
         for (enum vip_task due = 0; due < VIP_TASK_COUNT; due++)
-                if (due != VIP_TASK_SYNC_WITH_INTERFACE ||
-                    a->ifindex) /* Without an interface, keep looking for one. */
+                /* Without an interface, keep looking for one. */
+                if ((due != VIP_TASK_SYNC_WITH_INTERFACE || a->ifindex) && due != VIP_TASK_COUNT_CONNECTIONS)
                         address_schedule_task(a, due, INSTANT_NEVER);
         if (a->endpoint)
                 neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_NONE);
@@ -86,7 +86,7 @@ void address_mark_removed_in_gate(const struct address *a)
 {
         const struct vip_manager *t = a->manager;
 
-        if (t->gate)
+        if (t->gate && !a->kept)
                 lease_gate_mark_removed(t->gate, &a->ip,
                                         interfaces_has_noarp_address(&t->interfaces, &a->ip));
 }
@@ -147,6 +147,7 @@ static void run_task(struct address *a, enum vip_task due, instant now)
         case VIP_TASK_REPORT_ROUTES: vip_routes_report(a); break;
         case VIP_TASK_REFRESH_LIFETIME: vip_lifetime_refresh(a, now); break;
         case VIP_TASK_REPORT_ISOLATION: reachability_report_isolation(a); break;
+        case VIP_TASK_COUNT_CONNECTIONS: vip_count_kept_connections(a, now); break;
         case VIP_TASK_COUNT: assert(false);
         }
 }
@@ -288,6 +289,8 @@ void address_free(struct address *a)
         if (!a)
                 return;
         assert(!a->freed);
+        if (a->kept)
+                (void)address_release(a);
         for (at = &a->manager->first; *at != a; at = &(*at)->next)
                 assert(*at);
         /* Unlink the address, but leave a->next intact. A caller might be iterating over the list and
@@ -314,7 +317,7 @@ void address_renew_lease(struct address *a, instant lease_end)
         a->lease_end = limits ? lease_end : instant_max(a->lease_end, lease_end);
         if (address_is_held(a) && limits)
                 vip_lifetime_make_finite(a, instant_now());
-        else if (address_is_held(a))
+        else if (address_is_held(a) || a->kept)
                 vip_lifetime_refresh(a, instant_now());
 }
 
@@ -324,7 +327,7 @@ void address_expire_lease(struct address *a)
         a->lease_end = INSTANT_LONG_AGO;
         a->acquiring = a->probe_early = false;
         release_virtual_mac(a);
-        if (address_is_held(a))
+        if (address_is_held(a) || a->kept)
                 vip_gate_add_address(a->manager, &a->ip, a->prefix, false);
         else if (a->state == ADDRESS_PROBING)
                 address_reset(a, ADDRESS_ABSENT, "not assigned: this node's lease expired");
@@ -373,7 +376,7 @@ static void reset_tcp_connections(struct address *a)
         struct vip_manager *t = a->manager;
         instant now = instant_now();
 
-        if (!address_is_held(a) || vip_is_lease_expired(a, now))
+        if ((!address_is_held(a) && !a->kept) || vip_is_lease_expired(a, now))
                 return;
         if (instant_reached(now, instant_add(t->resets_started, TCP_RESET_BUDGET_PERIOD)))
                 t->resets_started = now;
@@ -392,6 +395,7 @@ int address_release(struct address *a)
         int r = 0;
 
         reset_tcp_connections(a);
+        a->kept = 0;
         a->probe_early = a->acquiring = false;
         /* Mark the lease as expired, so that no late event announces or restores the address. */
         a->lease_end = INSTANT_LONG_AGO;

@@ -53,6 +53,7 @@ enum vip_task {
         /* Report that the node has become cut off from the address's clients, or no longer is
          * (reachability.c). */
         VIP_TASK_REPORT_ISOLATION,
+        VIP_TASK_COUNT_CONNECTIONS, /* Count the kept connections, and release the address after the last (keep.c). */
         VIP_TASK_COUNT,
 };
 
@@ -133,6 +134,12 @@ struct address {
         struct neighbor_endpoint *endpoint;
 
         struct vmac vmac;
+
+        /* The number of connections that this node keeps (keep.c). If it is not 0, the address is in the kernel
+         * although it is not held. */
+        uint32_t kept;
+        instant keep_until;
+        bool has_keepers; /* The lease filter forwards segments to other nodes. */
 
         uv_timer_t timer;
         instant due[VIP_TASK_COUNT];
@@ -453,6 +460,12 @@ void conflict_record_confirmed(struct address *a, struct mac mac, instant now);
 bool conflict_is_known_reply(const struct address *a, const struct neighbor_event *heard);
 /* Describes a confirmed duplicate address conflict in `text`. Leaves `text` unchanged if there is none. */
 void conflict_describe(const struct address *a, char text[static REACHABILITY_TEXT_SIZE]);
+
+/* Defined in keep.c. */
+void vip_count_kept_connections(struct address *a, instant now);
+void vip_end_all_keeping(struct vip_manager *t);
+/* Defined in source_address.c. Returns the node's own address on the interface of `a`, or the unspecified address. */
+struct ip vip_host_address_on_interface(const struct address *a);
 
 /* Defined in duplicate_probe.c. */
 void vip_probe_start(struct address *a, instant now);

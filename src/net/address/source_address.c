@@ -69,6 +69,21 @@ bool vip_is_in_host_subnet(const struct address *a)
         return false;
 }
 
+struct ip vip_host_address_on_interface(const struct address *a)
+{
+        size_t count;
+        const struct local_address *own = get_host_addresses(a->manager, &count);
+        struct ip found = {.family = a->ip.family};
+
+        for (size_t i = 0; i < count; i++) {
+                if (is_in_same_subnet(a, &own[i]))
+                        return own[i].ip;
+                if (own[i].ifindex == a->ifindex && own[i].ip.family == a->ip.family)
+                        found = own[i].ip;
+        }
+        return found;
+}
+
 bool vip_subnet_route_exists(const struct address *a)
 {
         size_t count;

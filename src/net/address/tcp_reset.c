@@ -28,7 +28,9 @@
 static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "orders fit where answers do");
 
 struct reset_context {
-        struct mnl_socket *list, *destroy;
+        struct mnl_socket *list;
+        struct mnl_socket *destroy; /* NULL if the connections are only counted. */
+        uint32_t states;
         int closed;
         bool done;
         int error;
@@ -73,14 +75,15 @@ static void put_local_address_filter(struct nlmsghdr *message, const struct ip *
         mnl_attr_put(message, INET_DIAG_REQ_BYTECODE, size, filter);
 }
 
-static int request_socket_dump(struct mnl_socket *list, uint8_t family, const struct ip *local)
+static int request_socket_dump(struct mnl_socket *list, uint8_t family, const struct ip *local,
+                               uint32_t states)
 {
         _Alignas(struct nlmsghdr) char buffer[256];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
         struct inet_diag_req_v2 *r = put_sock_diag_request(message, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
 
         r->sdiag_family = family;
-        r->idiag_states = CONNECTED_TCP_STATES;
+        r->idiag_states = states;
         put_local_address_filter(message, local);
         return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
 }
@@ -107,7 +110,7 @@ static void destroy_listed_sockets(struct reset_context *s, const char *reply, i
                 size += order->nlmsg_len;
                 s->closed++;
         }
-        if (size > 0 && mnl_socket_sendto(s->destroy, orders, size) == -1)
+        if (size > 0 && s->destroy && mnl_socket_sendto(s->destroy, orders, size) == -1)
                 s->error = -errno;
 }
 
@@ -117,9 +120,10 @@ static void reset_family_connections(struct reset_context *s, uint8_t family, co
         _Alignas(struct nlmsghdr) char reply[SOCK_DIAG_REPLY_SIZE];
 
         s->list = open_socket();
-        s->error = s->list ? request_socket_dump(s->list, family, local) : -errno;
+        s->error = s->list ? request_socket_dump(s->list, family, local, s->states) : -errno;
         s->done = false;
-        while (s->error == 0 && !s->done && !instant_reached(instant_now(), until)) {
+        while (s->error == 0 && !s->done &&
+               !(instant_reached(instant_now(), until) && (s->destroy || s->closed))) {
                 ssize_t size = mnl_socket_recvfrom(s->list, reply, sizeof(reply));
                 if (size == -1 && errno != EINTR)
                         s->error = -errno;
@@ -130,18 +134,30 @@ static void reset_family_connections(struct reset_context *s, uint8_t family, co
                 mnl_socket_close(s->list); /* This discards the rest of the dump. */
 }
 
+static int visit_connections(struct reset_context *s, const struct ip *local, instant until)
+{
+        reset_family_connections(s, (uint8_t)local->family, local, until);
+        /* IPv4 connections of dual-stack sockets are listed under AF_INET6. */
+        if (s->error == 0 && local->family == AF_INET)
+                reset_family_connections(s, AF_INET6, local, until);
+        return s->closed == 0 ? s->error : s->closed;
+}
+
 int tcp_reset_connections(const struct ip *local, instant until)
 {
-        struct reset_context s = {.destroy = open_socket()};
+        struct reset_context s = {.destroy = open_socket(), .states = CONNECTED_TCP_STATES};
 
         if (!s.destroy)
                 return -errno;
-        reset_family_connections(&s, (uint8_t)local->family, local, until);
-        /* IPv4 connections of dual-stack sockets are listed under AF_INET6. */
-        if (s.error == 0 && local->family == AF_INET)
-                reset_family_connections(&s, AF_INET6, local, until);
+        int closed = visit_connections(&s, local, until);
         mnl_socket_close(s.destroy);
-        return s.error ? s.error : s.closed;
+        return s.error ? s.error : closed;
+}
+
+int tcp_count_connections(const struct ip *local, instant until)
+{
+        return visit_connections(&(struct reset_context){.states = CONNECTED_TCP_STATES | 1u << TCP_SYN_RECV},
+                                 local, until);
 }
 
 /* Asks the kernel to close a connection that cannot exist. The error ENOENT shows that the kernel supports

@@ -12,3 +12,6 @@ int tcp_reset_check_support(void);
  * reset, and the local program finds its connection aborted. Listening sockets are not affected. Returns the
  * number of closed connections, or a negative errno. */
 int tcp_reset_connections(const struct ip *local, instant until);
+/* Counts those connections, and the ones that are being opened. After `until`, the count stops as soon as it is
+ * not 0. Returns the count or a negative errno. */
+int tcp_count_connections(const struct ip *local, instant until);

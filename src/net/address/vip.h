@@ -163,6 +163,17 @@ void address_announce(struct address *a);
  * 0, or a negative errno if the address is still in the kernel. */
 int address_release(struct address *a);
 
+/* Gives up the address, but keeps its established TCP connections until they end, `until` is reached or the
+ * lease expires. The address is then released. It can also be acquired or released earlier. Returns false, and
+ * leaves the address held, if it has no connection or the lease filter is not in effect. */
+bool address_keep_connections(struct address *a, instant until);
+/* Returns the number of connections that are still kept, which is a lower bound if it is large. */
+uint32_t address_kept_connections(const struct address *a);
+/* Sets the MAC addresses of the other nodes that keep connections of the address. */
+void address_set_keepers(struct address *a, const struct mac *keeper, size_t count);
+/* Returns the MAC address of the interface, or zeros while it is unknown. */
+struct mac address_interface_mac(const struct address *a);
+
 enum address_state address_state(const struct address *a);
 bool address_has_carrier(const struct address *a);
 /* These functions return the name and the index of the interface, or "" and 0 while it is unknown. */

@@ -341,6 +341,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         encode_sync_candidates(&w, m);
         packet_encode_partial_groups(&w, m);
         packet_encode_planned(&w, m);
+        packet_encode_kept_connections(&w, m);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -567,6 +568,7 @@ static enum packet_result decode_section(uint8_t tag, struct reader *r, struct m
         case SECTION_LOCK: decode_lock_request(r, m, &good); break;
         case SECTION_MIGRATIONS: packet_decode_migrations(r, m, &good); break;
         case SECTION_FROZEN: packet_decode_frozen_groups(r, m, &good); break;
+        case SECTION_KEPT: packet_decode_kept_connections(r, m, &good); break;
         case SECTION_PARTIAL: packet_decode_partial_groups(r, m, &good); break;
         case SECTION_PLANNED: packet_decode_planned(r, m); break;
         case SECTION_PIGGYBACK:

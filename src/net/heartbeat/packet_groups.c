@@ -154,6 +154,33 @@ void packet_decode_partial_groups(struct reader *r, struct message *m, bool *goo
         }
 }
 
+void packet_encode_kept_connections(struct writer *w, const struct message *m)
+{
+        uint8_t *content = NULL;
+
+        for (const struct group_report *h = m->group; h < m->group + m->group_count; h++) {
+                if (h->kept == 0)
+                        continue;
+                if (content == NULL)
+                        content = writer_begin_field(w, SECTION_KEPT);
+                writer_put_u32(w, h->group);
+                writer_put_u32(w, h->kept);
+        }
+        if (content != NULL)
+                writer_end_part(w, content);
+}
+
+void packet_decode_kept_connections(struct reader *r, struct message *m, bool *good)
+{
+        while (*good && !r->failed && reader_remaining(r) > 0) {
+                struct group_report *h = find_group_report(m, reader_get_u32(r));
+                uint32_t kept = reader_get_u32(r);
+                *good = h && !h->kept && kept != 0;
+                if (*good)
+                        h->kept = kept;
+        }
+}
+
 #define PLANNED_FLAG_CHECKED_COMMAND 1
 
 void packet_encode_planned(struct writer *w, const struct message *m)

@@ -28,6 +28,8 @@ void packet_encode_frozen_groups(struct writer *w, const struct message *m);
 void packet_decode_group_reports(struct reader *r, struct message *m, bool *good);
 void packet_decode_migrations(struct reader *r, struct message *m, bool *good);
 void packet_decode_frozen_groups(struct reader *r, struct message *m, bool *good);
+void packet_encode_kept_connections(struct writer *w, const struct message *m);
+void packet_decode_kept_connections(struct reader *r, struct message *m, bool *good);
 void packet_encode_partial_groups(struct writer *w, const struct message *m);
 void packet_decode_partial_groups(struct reader *r, struct message *m, bool *good);
 void packet_encode_planned(struct writer *w, const struct message *m);

@@ -69,6 +69,8 @@ enum packet_section_tag {
         /* Flags u8 (1 cluster_command.checked); then struct verification_masks (three u64), by the position of each
          * group in SECTION_GROUP_REPORTS. Must come after that section. Absent if all fields are 0. */
         SECTION_PLANNED,
+        /* For each group with group_report.kept: group u32, connections u32. Must come after SECTION_GROUP_REPORTS. */
+        SECTION_KEPT,
         SECTION_TAG_COUNT,
 };
 

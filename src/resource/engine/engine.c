@@ -173,6 +173,16 @@ void engine_freeze_group(struct engine *e, int group)
         resource_group_freeze(group_at(e, group));
 }
 
+void engine_keep_connections(struct engine *e, int group, span time)
+{
+        resource_group_keep_connections(group_at(e, group), time);
+}
+
+uint32_t engine_kept_connections(struct engine *e, int group)
+{
+        return resource_group_kept_connections(group_at(e, group));
+}
+
 void engine_enable_early_release(struct engine *e, int group)
 {
         resource_group_enable_early_release(group_at(e, group));

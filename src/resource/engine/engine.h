@@ -201,6 +201,10 @@ void engine_freeze_group(struct engine *e, int group);
  * processes. They are stopped after the virtual IPs and after that report, like resources with
  * `warm = yes`. */
 void engine_enable_early_release(struct engine *e, int group);
+/* Makes the next stop keep the established connections of the addresses for at most `time`, between
+ * ENGINE_RELEASED and the stop of the warm resources. A time of 0 resets the connections that are kept. */
+void engine_keep_connections(struct engine *e, int group, span time);
+uint32_t engine_kept_connections(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
  * group in place, or reports ENGINE_FAILED if no restart is allowed. With `keep`, a group that cannot be restarted keeps running instead of failing, and the result is true. */
 bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep);

@@ -133,6 +133,14 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
          * "offline" therefore counts as success too. */
         if (!is_in_word_list(n->state, goal->from_wait_option ? "standby offline" : "standby"))
                 return report_node_state(GOAL_PENDING, n, text);
+        for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
+                if (is_in_word_list(n->name, g->kept_on)) {
+                        text_format(text, GOAL_TEXT_SIZE, "%s: waiting for %u %s on %s to end", g->name,
+                                    g->kept_connections,
+                                    g->kept_connections == 1 ? "connection" : "connections", g->kept_on);
+                        goal->has_progress = true;
+                        return GOAL_PENDING;
+                }
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++) {
                 if (!is_group_on_node(g, n->name))
                         continue;

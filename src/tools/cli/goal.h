@@ -28,7 +28,8 @@ struct goal {
         /* For GOAL_NODE_STANDBY, the groups that have been seen on the node, and so must move away. For
          * GOAL_SERVICE, the groups that must serve. */
         struct service_watch watch;
-        bool needs_undo; /* The last evaluation has found a watched group without service. */
+        bool needs_undo;   /* The last evaluation has found a watched group without service. */
+        bool has_progress; /* The text of the last evaluation is worth showing during the wait. */
 };
 
 enum goal_state {

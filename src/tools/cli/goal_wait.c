@@ -14,7 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DEFAULT_TIMEOUT span_s(600)
+#define DEFAULT_TIMEOUT   span_s(600)
+#define PROGRESS_INTERVAL span_s(5)
 /* How long the awaited state must appear unreachable (GOAL_NEEDS_OPERATOR) before the wait fails. A group can
  * look stuck for a moment after a failure, before haven recovers it. */
 #define UNREACHABLE_GOAL_TIMEOUT span_s(2)
@@ -34,6 +35,7 @@ struct goal_waiter {
         instant since; /* when `state` last changed */
         bool connected;
         char text[GOAL_TEXT_SIZE];
+        instant progress_due;
 };
 
 enum cli_status goal_parse_timeout(const struct command *command, const struct arguments *a,
@@ -79,10 +81,20 @@ static void disconnect_waiter(struct goal_waiter *w)
         w->connected = false;
 }
 
+static void show_progress(struct goal_waiter *w)
+{
+        if (!w->goal->has_progress || instant_before(instant_now(), w->progress_due))
+                return;
+        fprintf(stderr, "%s\n", w->text);
+        w->progress_due = instant_add(instant_now(), PROGRESS_INTERVAL);
+}
+
 static void handle_status_line(struct goal_waiter *w, const json_t *line)
 {
         if (view_from_json(json_object_get(line, "view"), w->view) == 0) {
+                w->goal->has_progress = false;
                 set_goal_state(w, goal_evaluate(w->goal, w->view, w->text));
+                show_progress(w);
                 return;
         }
         const char *error = json_get_string(line, "error");

@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/groups/maintenance.h"
+#include "daemon/core/group/health.h"
+#include "daemon/core/group/keep.h"
 #include "daemon/core/group/verification.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
@@ -138,6 +140,10 @@ static void start_group(struct core *core, const struct cluster_action *a)
                 start_everywhere_group(core, a);
                 return;
         }
+        if (core->started[a->group].keeps_connections)
+                mark_group_free(core, a->group);
+        core->started[a->group].keeps_connections = false;
+        core_keep_update(core, a->group);
         record_exclusive_data_flag(core, a->group);
         if (a->parked)
                 shared_group_set_epoch(get_group_shared_memory_entry(core, a->group), a->epoch);
@@ -227,6 +233,10 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
                 engine_adopt_group(core->engine, a->group, to_engine_epoch(a->epoch));
                 break;
         case ACTION_STOP:
+                core->started[a->group].keeps_connections = a->keep_connections;
+                engine_keep_connections(core->engine, a->group,
+                                        a->keep_connections ? core->config->group[a->group].keep_connections
+                                                            : SPAN_ZERO);
                 if (a->release_early)
                         engine_enable_early_release(core->engine, a->group);
                 core_stop_group_after_commands(core, a->group);
@@ -294,6 +304,8 @@ enum engine_check_result core_get_group_check_result(void *user, const char *gro
 
         for (size_t i = 0; g >= 0 && i < core->config->group[g].check_count; i++) {
                 uint32_t id = core->config->group[g].check[i].id;
+                if (core->config->group[g].check[i].everywhere)
+                        continue;
                 bool known = core->checker && checker_get_result(core->checker, id, &result, text);
                 if (known && result.state == CHECK_STATE_DOWN)
                         return ENGINE_CHECKS_FAIL;
@@ -349,6 +361,10 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         const struct config_group *g = &core->config->group[group];
         uint8_t bit = (uint8_t)(1U << (check - g->check));
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
+        if (check->everywhere) {
+                core_health_on_everywhere_check(core, group, result->state, text);
+                return;
+        }
         if (g->everywhere)
                 engine_announce_addresses(core->engine, group);
         switch (result->state) {
@@ -374,6 +390,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 on_check_down(core, group, bit, text);
                 break;
         }
+        if (g->everywhere)
+                core_health_update_local_services(core);
 }
 
 static const char *check_results_file_path(const struct core *core, char path[static PATH_SIZE])
@@ -433,7 +451,8 @@ static void stop_group_checks(struct core *core, int group)
         const struct config_group *g = &core->config->group[group];
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
-                checker_stop_check(core->checker, g->check[i].id);
+                if (!g->check[i].everywhere)
+                        checker_stop_check(core->checker, g->check[i].id);
         set_tolerated_checks(core, group, 0, "the group's checks have ended");
 }
 
@@ -444,7 +463,8 @@ void core_checks_restart_failed(struct core *core, int group)
         char text[REASON_TEXT_SIZE];
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
-                if (checker_get_result(core->checker, g->check[i].id, &result, text) &&
+                if (!g->check[i].everywhere &&
+                    checker_get_result(core->checker, g->check[i].id, &result, text) &&
                     result.state == CHECK_STATE_DOWN)
                         restart_check(core, &g->check[i]);
 }
@@ -471,7 +491,9 @@ void core_checks_reload(struct core *core, const struct config *old)
         for (size_t g = 0; core->checker && g < old->group_count; g++)
                 for (size_t i = 0; i < old->group[g].check_count; i++) {
                         uint32_t id = old->group[g].check[i].id;
-                        if (!find_check(core->config, id, &group))
+                        const struct config_check *now = find_check(core->config, id, &group);
+                        if (!now || (old->group[g].check[i].everywhere &&
+                                     !core_health_runs_check_everywhere(core, group, now)))
                                 checker_stop_check(core->checker, id);
                 }
         for (size_t g = 0; g < core->config->group_count; g++)
@@ -585,7 +607,10 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 break;
         case ENGINE_RELEASED:
                 stop_group_checks(core, r->group);
-                for_each_address(core, r->group, shared_address_mark_free);
+                if (core->started[r->group].keeps_connections)
+                        core_keep_update(core, r->group);
+                else
+                        for_each_address(core, r->group, shared_address_mark_free);
                 post_group_event(core, r, CLUSTER_EV_RELEASED, false);
                 break;
         case ENGINE_STOPPED:
@@ -641,6 +666,8 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                                r->text);
                 break;
         }
+        if (core->config->group[r->group].everywhere)
+                core_health_update_local_services(core);
 }
 
 /* Returns a bit mask of the groups that haven has never managed, because they have been in maintenance mode

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "cluster/placement/placement.h"
 #include "config/node_overrides.h"
+#include "daemon/core/group/keep.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/unfence.h"
 
@@ -57,7 +58,8 @@ bool core_health_is_eligible(const struct core *core, int group)
         return !core->unhealthy && !group_set_contains(&core->unable, id) &&
                !group_set_contains(&core->lagging, id) && !group_set_contains(&core->disk_full, id) &&
                !group_set_contains(&core->outdated, id) && !group_set_contains(&core->reads_primary, id) &&
-               !core->started[group].tolerated_checks && !core_drill_is_running(core, id);
+               !group_set_contains(&core->unserved, id) && !core->started[group].tolerated_checks &&
+               !core_drill_is_running(core, id);
 }
 
 /* Returns the value for group_report.partial. A group is worth running if it, or a group that runs with it,
@@ -78,7 +80,7 @@ static uint8_t rate_partial_service(const struct core *core, int group)
         if (own.has_other_obstacle || own.missing == 0 || served == 0)
                 return 0;
         bool degraded = core->unhealthy || group_set_contains(&core->disk_full, id) ||
-                        group_set_contains(&core->outdated, id);
+                        group_set_contains(&core->outdated, id) || group_set_contains(&core->unserved, id);
         return (uint8_t)((own.missing < PARTIAL_DEGRADED ? own.missing : PARTIAL_DEGRADED - 1) |
                          (degraded ? PARTIAL_DEGRADED : 0));
 }
@@ -216,6 +218,108 @@ static void update_partial_service(struct core *core, int group)
         core_report_eligibility(core, group, text ? text : "all interfaces of the group have a carrier");
 }
 
+/* --- Services that run on all nodes --- */
+
+bool core_health_runs_check_everywhere(const struct core *core, int group, const struct config_check *check)
+{
+        const struct config_group *g = &core->config->group[group];
+
+        return check->everywhere && memchr(g->node, core->self, g->node_count);
+}
+
+static bool is_check_lacking(struct core *core, const struct config_check *check, bool runs_group,
+                             char text[static CLUSTER_TEXT_SIZE])
+{
+        char why[REASON_TEXT_SIZE] = "";
+        struct check_result result = {.state = CHECK_STATE_UNKNOWN};
+
+        if (core->checker)
+                (void)checker_get_result(core->checker, check->id, &result, why);
+        bool is_down = result.state == CHECK_STATE_DOWN;
+        text_format(text, CLUSTER_TEXT_SIZE, "check %s %s%s", check->name,
+                    is_down ? "is down: " : "has not passed yet", is_down ? why : "");
+        return is_down || (result.state == CHECK_STATE_UNKNOWN && !runs_group && check->type != CHECK_TRAP);
+}
+
+static bool is_instance_lacking(struct core *core, int group, bool runs_dependent,
+                                char text[static CLUSTER_TEXT_SIZE])
+{
+        const struct config_group *g = &core->config->group[group];
+        enum group_state state = cluster_group_state_on_node(core->cluster, (uint8_t)group,
+                                                             (uint8_t)core->self, instant_now());
+        bool is_being_adopted = core->started[group].adopted && state == GROUP_STARTING;
+
+        text_format(text, CLUSTER_TEXT_SIZE, "the group %s is not up on this node", g->name);
+        if ((state != GROUP_STARTED && !(is_being_adopted && runs_dependent)) ||
+            engine_is_restarting(core->engine, group))
+                return true;
+        for (size_t i = 0; i < g->check_count; i++)
+                if (is_check_lacking(core, &g->check[i], runs_dependent, text))
+                        return true;
+        return false;
+}
+
+/* A node needs evidence that the service works to get the group, and evidence that it does not to lose it. */
+static bool is_local_service_lacking(struct core *core, int group, char text[static CLUSTER_TEXT_SIZE])
+{
+        const struct config_group *g = &core->config->group[group];
+        uint64_t needed = g->everywhere ? 0 : core->settings->group[group].with_everywhere;
+        bool runs = runs_colocated_group(core, group);
+
+        for (size_t i = 0; i < g->check_count; i++)
+                if (core_health_runs_check_everywhere(core, group, &g->check[i]) &&
+                    is_check_lacking(core, &g->check[i], runs, text))
+                        return true;
+        if (needed)
+                needed &= ~placement_stopped_groups(core->settings, cluster_document(core->cluster));
+        for (; needed; needed &= needed - 1)
+                if (is_instance_lacking(core, __builtin_ctzll(needed), runs, text))
+                        return true;
+        return false;
+}
+
+void core_health_update_local_services(struct core *core)
+{
+        char text[CLUSTER_TEXT_SIZE];
+
+        for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
+                uint32_t id = core->config->group[g].id;
+                bool lacks = is_local_service_lacking(core, g, text);
+                if (lacks == group_set_contains(&core->unserved, id))
+                        continue;
+                group_set_update(&core->unserved, id, lacks);
+                core_report_eligibility(core, g, lacks ? text : "the group's service works on this node");
+        }
+}
+
+void core_health_on_everywhere_check(struct core *core, int group, enum check_state state, const char *text)
+{
+        bool is_down = state == CHECK_STATE_DOWN;
+
+        if (state != CHECK_STATE_UNKNOWN)
+                core_log_event(core, is_down ? "check-down" : "check-up",
+                               is_down ? CODE_CHECK_FAILED : CODE_CHECK_PASSED,
+                               core->config->group[group].name,
+                               is_down ? ALERT_DOWN
+                               : group_set_contains(&core->unserved, core->config->group[group].id) ? ALERT_UP
+                                                                                                    : 0,
+                               text);
+        core_health_update_local_services(core);
+}
+
+static void start_check(struct core *core, const char *section, const char *name,
+                        const struct config_check *check)
+{
+        int error = core->checker ? checker_start_check(core->checker, check->id, check) : 0;
+
+        if (error)
+                log_error(
+                        "%s %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
+                        section, name, check->name, strerror(-error));
+}
+
+/* --- The periodic update, and the checks of the node --- */
+
 void core_health_update(struct core *core)
 {
         struct eligibility_state *marks = core_eligibility_state(core);
@@ -223,6 +327,7 @@ void core_health_update(struct core *core)
 
         prune_removed_groups(core->config, &marks->disqualified);
         prune_removed_groups(core->config, &marks->failed);
+        core_health_update_local_services(core);
         for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
                 uint32_t id = core->config->group[g].id;
                 const struct assignment *a =
@@ -237,6 +342,7 @@ void core_health_update(struct core *core)
                 core_checks_update_tolerated(core, g);
                 core_update_retry_alerts(core, g);
                 update_partial_service(core, g);
+                core_keep_update(core, g);
                 const struct problem *p = find_disqualifying_problem(core, g);
                 if (group_set_contains(&marks->disqualified, id) == (p != NULL))
                         continue;
@@ -343,8 +449,8 @@ void core_health_open(struct core *core, const struct config *old)
 {
         const struct config_node *n = &core->config->node[core->self];
         int before = old ? config_find_node(old, n->name) : -1;
-        struct group_id_set *marks[] = {&core->unable, &core->outdated, &core->disk_full, &core->lagging,
-                                        &core->reads_primary};
+        struct group_id_set *marks[] = {&core->unable,  &core->outdated,      &core->disk_full,
+                                        &core->lagging, &core->reads_primary, &core->unserved};
 
         /* A group that is configured again later must not inherit the conditions of its predecessor. */
         for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
@@ -354,13 +460,14 @@ void core_health_open(struct core *core, const struct config *old)
                 if (!find_node_check(n, id))
                         checker_stop_check(core->checker, id);
         }
-        for (size_t i = 0; core->checker && i < n->check_count; i++) {
-                int error = checker_start_check(core->checker, n->check[i].id, &n->check[i]);
-                if (error)
-                        log_error(
-                                "node %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
-                                n->name, n->check[i].name, strerror(-error));
-        }
+        for (size_t i = 0; i < n->check_count; i++)
+                start_check(core, "node", n->name, &n->check[i]);
+        for (const struct config_group *g = core->config->group;
+             g < core->config->group + core->config->group_count; g++)
+                for (size_t i = 0; i < g->check_count; i++)
+                        if (core_health_runs_check_everywhere(core, (int)(g - core->config->group),
+                                                              &g->check[i]))
+                                start_check(core, "group", g->name, &g->check[i]);
         core_update_read_sources(core);
         evaluate_node_checks(core, "the configuration of this node's health checks was reloaded");
         /* The cluster state machine assumes that this node is eligible for any group that a reload has added.

@@ -17,3 +17,8 @@ void core_health_update(struct core *core);
 /* Returns the data that core_health_update() keeps between its calls. The data is stored in
  * problems/problems.c. Returns NULL before core_problems_open() and after core_problems_close(). */
 struct eligibility_state *core_eligibility_state(const struct core *core);
+/* Ranks this node last for each group whose service does not work here: a check with `everywhere = yes` is not
+ * up, or the local instance of a group in its `with` setting. */
+void core_health_update_local_services(struct core *core);
+bool core_health_runs_check_everywhere(const struct core *core, int group, const struct config_check *check);
+void core_health_on_everywhere_check(struct core *core, int group, enum check_state state, const char *text);

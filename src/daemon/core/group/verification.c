@@ -85,7 +85,8 @@ static bool have_checks_passed(struct core *core, int group)
         const struct group_runtime *r = &core->started[group];
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
-                if (gives_prompt_result(&g->check[i]) && !(r->passed_checks & 1U << i))
+                if (gives_prompt_result(&g->check[i]) && !g->check[i].everywhere &&
+                    !(r->passed_checks & 1U << i))
                         return false;
         return !r->verification.has_failed ||
                core_get_group_check_result(core, g->name) != ENGINE_CHECKS_FAIL;
@@ -135,7 +136,8 @@ void core_verification_update(struct core *core)
 
         for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++) {
                 bool runs = cluster_holds_group(core->cluster, core->config->group[g].id) &&
-                            !cluster_is_group_parked(core->cluster, g);
+                            !cluster_is_group_parked(core->cluster, g) &&
+                            !cluster_kept_connections(core->cluster, g, (uint8_t)core->self);
                 enum verification v =
                         runs ? verify_running_group(core, g, now) : core->started[g].verification.as_standby;
                 verification_add_to_masks(&event.verification, g, v, runs && is_pinned(core, g));

@@ -13,6 +13,7 @@
 #define ASYNC_REPLICA_LAG_MAX span_s(300)
 /* A start, restart or move is an outage if it takes longer, whatever the resources' timeouts allow. */
 #define TRANSITION_TIME_MAX span_s(25)
+#define OUTAGE_GAP_MAX      span_s(5) /* A longer time without a lease is the problem no-quorum. */
 
 /* Manual: A group has failed on every node that could run it. haven keeps trying, unless the group has
  * `give-up = yes`. */
@@ -47,7 +48,7 @@ static const struct problem_type failure_recorded = {
         .remedy = "fix the cause, then run 'haven clear GROUP'",
 };
 
-/* Manual: A health check of a group is down on the active node. */
+/* Manual: A health check of a group is down. Severity: `service-down`; `redundancy-lost` on a standby node. */
 static const struct problem_type group_check_down = {
         .code = "group-check-down",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -307,9 +308,21 @@ static void raise_restart_problem(const struct core *core, int group, const stru
         }
 }
 
+/* Records that the group is down. A problem's own time begins again whenever its code changes or this node
+ * briefly lacks a lease, so it can miss an outage that consists of many attempts. */
+static bool has_been_down_for_long(struct core *core, int group, instant now)
+{
+        struct group_runtime *r = &core->started[group];
+
+        if (r->down_seen_at.us == 0 || span_between(r->down_seen_at, now).us > OUTAGE_GAP_MAX.us)
+                r->down_since = now;
+        r->down_seen_at = now;
+        return span_between(r->down_since, now).us >= TRANSITION_TIME_MAX.us;
+}
+
 /* Raises the problems that follow from the group's cluster-wide state, such as failed, blocked or not
  * running. The caller must set `to->group` and leave `to->node` empty. */
-static void raise_enabled_group_problems(const struct core *core, int group, const struct problem_sink *to)
+static void raise_enabled_group_problems(struct core *core, int group, const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
@@ -341,9 +354,12 @@ static void raise_enabled_group_problems(const struct core *core, int group, con
                         &(struct state_reason){CODE_MARKED_FAILED, "failed on every node that could run it"},
                         to);
         else if (state != GROUP_STARTED && !is_preparing)
-                raise_group_state_problem(core, group, state, &reason, to);
+                raise_group_state_problem(core, group, state, &reason, to)->confirmed |=
+                        has_been_down_for_long(core, group, to->now);
         else if (g->replicated && a)
                 raise_replica_problems(core, group, is_preparing ? a->from : a->owner, to);
+        if (state == GROUP_STARTED || is_preparing)
+                core->started[group].down_seen_at = INSTANT_LONG_AGO;
         if (state == GROUP_STARTED && !g->everywhere && cluster_holds_group(core->cluster, g->id))
                 raise_restart_problem(core, group, to);
 }
@@ -406,24 +422,34 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
 {
         const struct config_group *g = &core->config->group[group];
         char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
+        bool holds = cluster_holds_group(core->cluster, g->id);
         struct problem_sink about = *to;
         struct check_result result;
 
         about.object = object;
         for (size_t i = 0; core->checker && i < g->check_count; i++) {
-                if (!checker_get_result(core->checker, g->check[i].id, &result, text) ||
-                    result.state != CHECK_STATE_DOWN)
+                if (!(holds || g->check[i].everywhere) ||
+                    !checker_get_result(core->checker, g->check[i].id, &result, text))
+                        continue;
+                /* A restart of the group also restarts its checks, but is no recovery until they pass. */
+                if (result.state == CHECK_STATE_UNKNOWN && core->started[group].down_checks & 1U << i)
+                        text_copy(text, sizeof(text), "it has not passed since the group was restarted");
+                else if (result.state != CHECK_STATE_DOWN)
                         continue;
                 text_format(object, sizeof(object), "check %s", g->check[i].name);
                 struct problem *p = problem_raise(&about, &group_check_down, "check %s of %s is down: %s",
                                                   g->check[i].name, g->name, text);
+                if (g->check[i].everywhere &&
+                    cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self,
+                                                to->now) != GROUP_STARTED)
+                        p->severity = SEVERITY_REDUNDANCY_LOST;
                 const char *remedy = remedy_for_failed_check(result.reason);
                 if (remedy)
                         problem_set_remedy(p, "%s", remedy);
         }
 }
 
-void core_raise_group_problems(const struct core *core, const struct problem_sink *to)
+void core_raise_group_problems(struct core *core, const struct problem_sink *to)
 {
         uint64_t stopped = placement_stopped_groups(core->settings, cluster_document(core->cluster));
         char object[PROBLEM_OBJECT_SIZE];
@@ -440,7 +466,7 @@ void core_raise_group_problems(const struct core *core, const struct problem_sin
                 else
                         raise_enabled_group_problems(core, i, &cluster);
                 raise_resource_problems(core, i, &here);
-                if (cluster_holds_group(core->cluster, core->config->group[i].id))
+                if (!(stopped & 1ULL << i) || cluster_holds_group(core->cluster, core->config->group[i].id))
                         raise_failed_check_problems(core, i, &here);
         }
 }

@@ -79,7 +79,7 @@ static const struct problem_type *classify_check(const struct core *core, int gr
         struct ip target = get_target(check);
 
         if (owner < 0 || !core_is_online_peer(core, owner, now) || !core_is_standby_for(core, group) ||
-            check->source.family)
+            check->source.family || check->everywhere)
                 return NULL;
         if (target.family && is_plain_virtual_ip(&core->config->group[group], &target))
                 return &group_unreachable;

@@ -176,6 +176,18 @@ static void format_node_names(const struct core *core, uint64_t failed, char *te
                                               core->config->node[i].name);
 }
 
+static void fill_kept_connections(const struct core *core, int group, struct view_group *v)
+{
+        uint64_t nodes = 0;
+
+        for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++) {
+                uint32_t kept = cluster_kept_connections(core->cluster, (uint8_t)group, i);
+                v->kept_connections += kept;
+                nodes |= (uint64_t)(kept > 0) << i;
+        }
+        format_node_names(core, nodes, v->kept_on, sizeof(v->kept_on));
+}
+
 /* Computes the start time and age of a group on a node. This uses the wall clock, because no other clock is
  * common to all nodes or survives a reboot. */
 static void fill_start_time(const struct core *core, int group, int node, struct epoch epoch,
@@ -273,6 +285,7 @@ static void fill_group_status(struct core *core, int group, instant now, struct 
                           cluster_last_group_failure(core->cluster, (uint8_t)group));
         format_node_names(core, get_nodes_running_group(core, group, now), v->running_on,
                           sizeof(v->running_on));
+        fill_kept_connections(core, group, v);
         fill_eligibility(core, group, v);
         fill_resource_status(core, group, cluster_holds_group(core->cluster, g->id), v);
         fill_check_status(core, group, v);

@@ -84,15 +84,20 @@ static __noinline bool read_packet_bytes(struct __sk_buff *skb, __u32 offset, vo
                bpf_skb_load_bytes_relative(skb, offset, to, size, BPF_HDR_START_NET) == 0;
 }
 
-static __always_inline bool is_address_blocked(struct __sk_buff *skb, const struct gate_key *key,
-                                               enum direction direction, enum packet_class packet_class)
-{
-        const struct gate_entry *e = bpf_map_lookup_elem(&gate_guarded, key);
+#include "keep.bpf.h"
 
-        if (!e)
-                return false;
+static __always_inline bool does_mode_block(struct __sk_buff *skb, const struct gate_entry *e,
+                                            enum direction direction, enum packet_class packet_class)
+{
         switch (e->mode) {
         case GATE_LEASED: return bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns;
+        case GATE_KEEPING:
+                /* Packets that this host routes to or from the new owner are not its own. */
+                if (direction == EGRESS && skb->ingress_ifindex != 0 && packet_class == CLASS_TRAFFIC)
+                        return false;
+                return packet_class == CLASS_DISCOVERY ||
+                       bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns ||
+                       bpf_ktime_get_boot_ns() >= e->until_ns;
         case GATE_REAL_SERVER:
                 if (packet_class == CLASS_TRAFFIC)
                         return false;
@@ -105,6 +110,24 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
                        bpf_ktime_get_boot_ns() < e->until_ns;
         default: return true;
         }
+}
+
+static __always_inline bool is_address_blocked(struct __sk_buff *skb, const struct gate_key *key,
+                                               enum direction direction, enum packet_class packet_class)
+{
+        const struct gate_entry *e = bpf_map_lookup_elem(&gate_guarded, key);
+
+        if (!e)
+                return false;
+        if (e->mode == GATE_KEEPING && direction == EGRESS && replace_source_of_solicitation(skb, key))
+                return false;
+        if (does_mode_block(skb, e, direction, packet_class))
+                return true;
+        if (!e->has_handover || packet_class != CLASS_TRAFFIC)
+                return false;
+        if (e->mode == GATE_KEEPING)
+                return !is_of_kept_connection(skb, direction);
+        return e->mode == GATE_LEASED && direction == INGRESS && forward_to_keepers(skb, key);
 }
 
 /* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */

@@ -37,6 +37,8 @@ struct lease_gate {
         int program[GATE_DIRECTIONS]; /* The descriptors of the programs, owned by `bpf`. */
         int addresses;                /* The descriptor of the map gate_guarded, owned by `bpf`. */
         int macs;                     /* The descriptor of the map gate_macs, owned by `bpf`. */
+        int handovers;                /* The descriptor of the map gate_handovers, owned by `bpf`. */
+        bool has_handovers;           /* That map has had an entry. */
         struct gate_shared *shared;   /* The eBPF programs' only global variable, mapped into this process. */
         uint32_t instance;
 };
@@ -124,8 +126,53 @@ static int set_address_entry(struct lease_gate *g, const struct ip *ip, const st
 
 int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased)
 {
-        const struct gate_entry entry = {.mode = leased ? GATE_LEASED : GATE_BLOCKED, .prefix = prefix};
+        const struct gate_key key = ip_to_key(ip);
+        struct gate_handover h;
+        const struct gate_entry entry = {.mode = leased ? GATE_LEASED : GATE_BLOCKED,
+                                         .prefix = prefix,
+                                         .has_handover = g->has_handovers &&
+                                                         bpf_map_lookup_elem(g->handovers, &key, &h) == 0 &&
+                                                         h.keeper_count > 0};
 
+        return set_address_entry(g, ip, &entry);
+}
+
+static int set_handover(struct lease_gate *g, const struct ip *ip, const struct gate_handover *h)
+{
+        const struct gate_key key = ip_to_key(ip);
+
+        g->has_handovers = true;
+        return bpf_map_update_elem(g->handovers, &key, h, BPF_ANY);
+}
+
+int lease_gate_keep_connections(struct lease_gate *g, const struct ip *ip, uint8_t prefix, unsigned ifindex,
+                                const struct ip *own, instant until)
+{
+        const struct gate_entry entry = {.mode = GATE_KEEPING,
+                                         .prefix = prefix,
+                                         .has_handover = true,
+                                         .until_ns = to_nanoseconds(until)};
+        int r = set_handover(g, ip, &(struct gate_handover){.ifindex = ifindex, .own = ip_to_key(own)});
+
+        return r == 0 ? set_address_entry(g, ip, &entry) : r;
+}
+
+int lease_gate_set_keepers(struct lease_gate *g, const struct ip *ip, unsigned ifindex,
+                           const struct mac *keeper, size_t count)
+{
+        const struct gate_key key = ip_to_key(ip);
+        struct gate_handover h = {0};
+        struct gate_entry entry;
+
+        (void)bpf_map_lookup_elem(g->handovers, &key, &h);
+        h.ifindex = ifindex;
+        h.keeper_count = count < GATE_KEEPERS_MAX ? (uint32_t)count : GATE_KEEPERS_MAX;
+        for (size_t i = 0; i < h.keeper_count; i++)
+                memcpy(h.keeper[i], keeper[i].bytes, sizeof(h.keeper[i]));
+        int r = set_handover(g, ip, &h);
+        if (r < 0 || bpf_map_lookup_elem(g->addresses, &key, &entry) != 0 || entry.mode != GATE_LEASED)
+                return r;
+        entry.has_handover = count > 0;
         return set_address_entry(g, ip, &entry);
 }
 
@@ -250,8 +297,9 @@ static int find_programs_and_maps(struct lease_gate *g)
 
         g->addresses = bpf_object__find_map_fd_by_name(g->bpf, "gate_guarded");
         g->macs = bpf_object__find_map_fd_by_name(g->bpf, "gate_macs");
-        if (!in || !out || g->macs < 0 || !globals || bpf_map__value_size(globals) != sizeof(*g->shared) ||
-            g->addresses < 0)
+        g->handovers = bpf_object__find_map_fd_by_name(g->bpf, "gate_handovers");
+        if (!in || !out || g->handovers < 0 || g->macs < 0 || !globals ||
+            bpf_map__value_size(globals) != sizeof(*g->shared) || g->addresses < 0)
                 return -ENOENT;
         g->program[GATE_INGRESS] = bpf_program__fd(in);
         g->program[GATE_EGRESS] = bpf_program__fd(out);

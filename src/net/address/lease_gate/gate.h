@@ -40,6 +40,14 @@ void lease_gate_set_expiry(struct lease_gate *g, instant end);
 /* Registers an address in the eBPF lease filter. With `leased`, its traffic passes until the lease expires;
  * otherwise it is blocked immediately. Returns 0 or a negative errno. */
 int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased);
+/* Lets only the established TCP connections of the address pass, until the lease expires or `until` is reached
+ * (keep.bpf.h). `own` is this node's address on the interface. Returns 0 or a negative errno. */
+int lease_gate_keep_connections(struct lease_gate *g, const struct ip *ip, uint8_t prefix, unsigned ifindex,
+                                const struct ip *own, instant until);
+/* Sets the nodes to which the segments of unknown connections are sent while the address is leased. Returns 0 or
+ * a negative errno. */
+int lease_gate_set_keepers(struct lease_gate *g, const struct ip *ip, unsigned ifindex,
+                           const struct mac *keeper, size_t count);
 /* lease_gate_mark_removed() records that the address has been removed from the kernel. For
  * GATE_REMOVED_LINGER_S more seconds, the filter drops packets that this host still sends from the address;
  * all other traffic passes. `served` means that the address stays configured because this node is a real

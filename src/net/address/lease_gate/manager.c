@@ -228,6 +228,7 @@ int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static V
 
         if (r < 0)
                 return r;
+        vip_end_all_keeping(t);
         /* Mark the addresses of the previous filter as removed in the new filter, so that queued packets with
          * those source addresses are still dropped. */
         for_each_leftover_address(t, instance, mark_removed_in_new_filter,
@@ -288,6 +289,7 @@ void vip_gate_attach_all(struct vip_manager *t)
 
 static void unload_gate(struct vip_manager *t)
 {
+        vip_end_all_keeping(t);
         stop_attach_thread(t);
         lease_gate_free(t->gate);
         t->gate = NULL;

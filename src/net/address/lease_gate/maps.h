@@ -36,12 +36,28 @@ enum gate_mode {
         /* Like GATE_REMOVED, but this node still uses the address as a real server behind the load balancer,
          * so drop only its ARP and neighbor discovery. */
         GATE_REAL_SERVER,
+        /* The address has moved, and this node only keeps its established TCP connections. They pass until the
+         * lease expires, and at most until `until_ns`. */
+        GATE_KEEPING,
+};
+
+#define GATE_KEEPERS_MAX 4
+
+/* What the filter needs for an address whose connections this node or other nodes keep (keep.bpf.h). */
+struct gate_handover {
+        __u32 ifindex; /* The interface of the address. */
+        struct gate_key
+                own; /* For GATE_KEEPING: this node's own address there, or the unspecified address. */
+        /* For GATE_LEASED: the MAC addresses of the nodes that keep connections. */
+        __u32 keeper_count;
+        __u8 keeper[GATE_KEEPERS_MAX][6];
 };
 
 struct gate_entry {
-        /* For GATE_REMOVED and GATE_REAL_SERVER, the CLOCK_BOOTTIME time at which dropping ends. */
+        /* The CLOCK_BOOTTIME time at which GATE_REMOVED, GATE_REAL_SERVER or GATE_KEEPING ends. */
         __u64 until_ns;
-        __u8 mode;   /* A value of enum gate_mode. */
-        __u8 prefix; /* The prefix length, which a later havend needs to remove the address. */
-        __u8 unused[6];
+        __u8 mode;         /* A value of enum gate_mode. */
+        __u8 prefix;       /* The prefix length, which a later havend needs to remove the address. */
+        __u8 has_handover; /* The address has a struct gate_handover. */
+        __u8 unused[5];
 };

@@ -1,11 +1,33 @@
 /* The group operations that are simply passed on to each resource, and queries about a group. */
 #include "resource/engine/group/group_internal.h"
 
+static uint32_t kept_connections(const struct resource *r)
+{
+        return resource_get_address(r) ? address_kept_connections(resource_get_address(r)) : 0;
+}
+
+uint32_t resource_group_kept_connections(const struct resource_group *g)
+{
+        uint32_t count = 0;
+
+        for (size_t i = 0; i < g->count; i++)
+                count += kept_connections(g->resource[i]);
+        return count;
+}
+
+void resource_group_keep_connections(struct resource_group *g, span time)
+{
+        g->keep_until = time.us ? instant_add(instant_now(), time) : INSTANT_LONG_AGO;
+        for (size_t i = 0; time.us == 0 && i < g->count; i++)
+                if (kept_connections(g->resource[i]))
+                        (void)address_release(resource_get_address(g->resource[i]));
+}
+
 static void renew_resource_lease(struct resource *r)
 {
         /* The lease must also be renewed for a starting virtual IP that waits for its cloud provider, because
          * that address is already on the interface. */
-        bool holds = r->state == RESOURCE_STARTED ||
+        bool holds = r->state == RESOURCE_STARTED || kept_connections(r) ||
                      (r->state == RESOURCE_STARTING &&
                       config_as_address(&r->config)->provider.type != PROVIDER_NONE);
 

@@ -424,6 +424,17 @@ static bool step_rolling_back(struct resource_group *g)
         return true;
 }
 
+/* The warm resources serve the kept connections. They also keep running if the group returns meanwhile. */
+static bool step_keeping(struct resource_group *g)
+{
+        if (!g->start_after_stop) {
+                group_schedule_poll(g);
+                return false;
+        }
+        group_start_again(g);
+        return true;
+}
+
 static bool step_stopping(struct resource_group *g)
 {
         struct resource *r;
@@ -434,13 +445,23 @@ static bool step_stopping(struct resource_group *g)
         if (group_step_stop_queue(g, &more))
                 return more;
         r = next_resource_to_stop(g, 0, true, true);
+        if (r && g->keep_until.us && resource_get_address(r)) {
+                if (defer_if_time_slice_used(g, r))
+                        return false;
+                (void)address_keep_connections(resource_get_address(r), g->keep_until);
+                resource_stop(r);
+                return true;
+        }
         if (r)
                 return group_stop_resource(g, r);
+        g->keep_until = INSTANT_LONG_AGO;
         if (!g->released) {
                 g->released = true;
                 group_send_report(g, ENGINE_RELEASED, "");
                 return true;
         }
+        if (resource_group_kept_connections(g))
+                return step_keeping(g);
         r = next_resource_to_stop(g, 0, true, false);
         if (r)
                 return group_stop_resource(g, r);

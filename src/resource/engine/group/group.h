@@ -26,6 +26,8 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
 void resource_group_stop(struct resource_group *g);
 void resource_group_freeze(struct resource_group *g);
 void resource_group_enable_early_release(struct resource_group *g);
+void resource_group_keep_connections(struct resource_group *g, span time);
+uint32_t resource_group_kept_connections(const struct resource_group *g);
 void resource_group_allow_partial_start(struct resource_group *g, bool allowed);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
 bool resource_group_is_restarting(const struct resource_group *g);

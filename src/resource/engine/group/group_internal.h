@@ -98,6 +98,7 @@ struct resource_group {
         /* The next stop reports ENGINE_RELEASED without waiting for services and processes; see
          * engine_enable_early_release(). */
         bool release_early;
+        instant keep_until;    /* Set by engine_keep_connections(), until the addresses have been stopped. */
         bool start_after_stop; /* Start the group again once it has stopped. */
         /* The group was last stopped because its database lost the primary role (ENGINE_PRIMARY_LOST). The
          * next start therefore does not reset `restart_count`. */

@@ -269,7 +269,8 @@ static void vip_resource_stop(struct resource *r)
 {
         if (as_address_resource(r)->provider)
                 address_provider_stop(as_address_resource(r)->provider);
-        int error = address_release(as_address_resource(r)->address);
+        struct address *a = as_address_resource(r)->address;
+        int error = address_kept_connections(a) ? 0 : address_release(a);
         if (error)
                 resource_report(r, RESOURCE_EV_STOP_FAILED,
                                 "cannot remove the address from its interface: %s", strerror(-error));

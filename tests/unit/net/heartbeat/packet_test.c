@@ -181,6 +181,21 @@ static void partial_groups_are_sent_as_recorded(void **state)
         assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
 }
 
+static void kept_connections_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-kept.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.group[1].kept = 1000;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_int_equal(back.group[1].kept, 1000);
+        golden[n - 5] ^= 1; /* a group without a report */
+        assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
+}
+
 static void verifications_are_sent_as_recorded(void **state)
 {
         uint8_t golden[PACKET_BODY_MAX];
@@ -622,6 +637,7 @@ int main(void)
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
                 cmocka_unit_test(sync_candidates_are_sent_as_recorded),
                 cmocka_unit_test(partial_groups_are_sent_as_recorded),
+                cmocka_unit_test(kept_connections_are_sent_as_recorded),
                 cmocka_unit_test(verifications_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),

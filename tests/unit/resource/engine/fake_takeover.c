@@ -90,6 +90,16 @@ void address_start_early_probe(struct address *a)
 {
 }
 
+bool address_keep_connections(struct address *a, instant until)
+{
+        return false;
+}
+
+uint32_t address_kept_connections(const struct address *a)
+{
+        return 0;
+}
+
 void address_cancel_early_probe(struct address *a)
 {
 }

@@ -1,0 +1,151 @@
+/* The part of the eBPF lease filter that lets TCP connections outlive a switchover (setting `keep-connections`).
+ * Included only by gate.bpf.c. See docs/internals/lease-gate.md.
+ *
+ * The owner of the address sends each segment that belongs to none of its connections to all keepers, the
+ * former owners that still have connections. A keeper accepts a segment of its own connections and drops
+ * any other. Keepers never forward, so no packet can loop. */
+#pragma once
+
+#include <linux/tcp.h>
+
+#define LOOPBACK_IFINDEX   1
+#define ARP_REQUEST        1
+#define IP_FRAGMENT_BITS   0x3fff
+#define ICMPV6_CHECKSUM_AT 2
+
+struct {
+        __uint(type, BPF_MAP_TYPE_HASH);
+        __uint(max_entries, GATE_ADDRESSES_MAX);
+        __uint(map_flags, BPF_F_NO_PREALLOC);
+        __type(key, struct gate_key);
+        __type(value, struct gate_handover);
+} gate_handovers SEC(".maps");
+
+struct segment {
+        union {
+                struct iphdr v4;
+                struct ipv6hdr v6;
+        } ip;
+        struct tcphdr tcp;
+};
+
+enum segment_kind { SEGMENT_NONE, SEGMENT_OF_CONNECTION, SEGMENT_FOR_LISTENER, SEGMENT_FOR_NOBODY };
+
+/* Returns false unless the packet is a whole TCP segment. */
+static __noinline bool read_segment(struct __sk_buff *skb, struct segment *s)
+{
+        if (skb->protocol == bpf_htons(ETH_P_IP))
+                return read_packet_bytes(skb, 0, &s->ip.v4, sizeof(s->ip.v4)) &&
+                       s->ip.v4.protocol == IPPROTO_TCP &&
+                       !(s->ip.v4.frag_off & bpf_htons(IP_FRAGMENT_BITS)) &&
+                       read_packet_bytes(skb, s->ip.v4.ihl * 4U, &s->tcp, sizeof(s->tcp));
+        return skb->protocol == bpf_htons(ETH_P_IPV6) &&
+               read_packet_bytes(skb, 0, &s->ip.v6, sizeof(s->ip.v6)) && s->ip.v6.nexthdr == IPPROTO_TCP &&
+               read_packet_bytes(skb, sizeof(s->ip.v6), &s->tcp, sizeof(s->tcp));
+}
+
+static __always_inline struct bpf_sock *find_socket(struct __sk_buff *skb, const struct segment *s)
+{
+        struct bpf_sock_tuple t = {0};
+
+        if (skb->protocol == bpf_htons(ETH_P_IP)) {
+                t.ipv4.saddr = s->ip.v4.saddr;
+                t.ipv4.daddr = s->ip.v4.daddr;
+                t.ipv4.sport = s->tcp.source;
+                t.ipv4.dport = s->tcp.dest;
+                return bpf_skc_lookup_tcp(skb, &t, sizeof(t.ipv4), BPF_F_CURRENT_NETNS, 0);
+        }
+        __builtin_memcpy(t.ipv6.saddr, &s->ip.v6.saddr, sizeof(t.ipv6.saddr));
+        __builtin_memcpy(t.ipv6.daddr, &s->ip.v6.daddr, sizeof(t.ipv6.daddr));
+        t.ipv6.sport = s->tcp.source;
+        t.ipv6.dport = s->tcp.dest;
+        return bpf_skc_lookup_tcp(skb, &t, sizeof(t.ipv6), BPF_F_CURRENT_NETNS, 0);
+}
+
+/* Classifies an incoming packet. One that opens a connection is SEGMENT_NONE. A handshake that ends with a
+ * SYN cookie has no socket yet, but counts as a connection. */
+static __noinline enum segment_kind classify_segment(struct __sk_buff *skb)
+{
+        struct segment s = {0};
+
+        if (!read_segment(skb, &s) || s.tcp.syn)
+                return SEGMENT_NONE;
+        struct bpf_sock *socket = find_socket(skb, &s);
+        if (!socket)
+                return SEGMENT_FOR_NOBODY;
+        bool has_connection =
+                socket->state != BPF_TCP_LISTEN ||
+                bpf_tcp_check_syncookie(socket, &s.ip, sizeof(s.ip), &s.tcp, sizeof(s.tcp)) == 0;
+        bpf_sk_release(socket);
+        return has_connection ? SEGMENT_OF_CONNECTION : SEGMENT_FOR_LISTENER;
+}
+
+/* On the owner: returns true if the packet has been sent to the keepers. A segment for a port without a
+ * listener stays here, because it can belong to a connection that this node translates. */
+static __noinline bool forward_to_keepers(struct __sk_buff *skb, const struct gate_key *key)
+{
+        const struct gate_handover *h = bpf_map_lookup_elem(&gate_handovers, key);
+        __u8 own[ETH_ALEN];
+
+        if (!h || h->ifindex != skb->ifindex || h->keeper_count == 0 ||
+            classify_segment(skb) != SEGMENT_FOR_LISTENER || bpf_skb_load_bytes(skb, 0, own, ETH_ALEN) != 0 ||
+            bpf_skb_store_bytes(skb, ETH_ALEN, own, ETH_ALEN, 0) != 0)
+                return false;
+        for (__u32 i = 0; i < GATE_KEEPERS_MAX; i++)
+                if (i < h->keeper_count && bpf_skb_store_bytes(skb, 0, h->keeper[i], ETH_ALEN, 0) == 0)
+                        bpf_clone_redirect(skb, skb->ifindex, 0);
+        return true;
+}
+
+/* On a keeper: returns true if the packet may pass. The keeper's own programs cannot reach the new owner while
+ * the address is local, so they are served here. */
+static __noinline bool is_of_kept_connection(struct __sk_buff *skb, enum direction direction)
+{
+        struct segment s = {0};
+
+        if (skb->ifindex == LOOPBACK_IFINDEX)
+                return true;
+        if (direction == INGRESS)
+                return classify_segment(skb) == SEGMENT_OF_CONNECTION;
+        return skb->ingress_ifindex != 0 || (read_segment(skb, &s) && (s.tcp.ack || !s.tcp.syn));
+}
+
+static __always_inline bool replace_arp_sender(struct __sk_buff *skb, const struct gate_key *own)
+{
+        struct arp_header arp;
+
+        return read_packet_bytes(skb, 0, &arp, sizeof(arp)) && arp.operation == bpf_htons(ARP_REQUEST) &&
+               arp.hardware_size == ETH_ALEN &&
+               bpf_skb_store_bytes(skb, ETH_HLEN + sizeof(arp) + ETH_ALEN, own->bytes + 12, 4, 0) == 0;
+}
+
+static __always_inline bool replace_solicitation_source(struct __sk_buff *skb, const struct gate_key *own)
+{
+        struct ipv6hdr ip;
+        struct gate_key source = *own;
+        __u8 type;
+
+        if (!read_packet_bytes(skb, 0, &ip, sizeof(ip)) || ip.nexthdr != IPPROTO_ICMPV6 ||
+            !read_packet_bytes(skb, sizeof(ip), &type, sizeof(type)) || type != ND_SOLICITATION)
+                return false;
+        __s64 difference =
+                bpf_csum_diff((__be32 *)&ip.saddr, sizeof(ip.saddr), (__be32 *)&source, sizeof(source), 0);
+        return bpf_skb_store_bytes(skb, ETH_HLEN + offsetof(struct ipv6hdr, saddr), &source, sizeof(source),
+                                   0) == 0 &&
+               bpf_l4_csum_replace(skb, ETH_HLEN + sizeof(ip) + ICMPV6_CHECKSUM_AT, 0, difference,
+                                   BPF_F_PSEUDO_HDR) == 0;
+}
+
+/* On a keeper: the kernel asks for a client's MAC address in the name of the address that is sending. The client
+ * would then send its new connections here, so the request is made in the name of the node. Returns true if the
+ * packet was such a request. */
+static __noinline bool replace_source_of_solicitation(struct __sk_buff *skb, const struct gate_key *key)
+{
+        const struct gate_handover *h = bpf_map_lookup_elem(&gate_handovers, key);
+
+        if (!h || h->ifindex != skb->ifindex)
+                return false;
+        if (skb->protocol == bpf_htons(ETH_P_ARP))
+                return replace_arp_sender(skb, &h->own);
+        return skb->protocol == bpf_htons(ETH_P_IPV6) && replace_solicitation_source(skb, &h->own);
+}
