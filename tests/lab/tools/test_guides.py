@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+import sys
 
 import pytest
 
@@ -18,6 +19,16 @@ backend shop
     mode http
     http-request return status 200 content-type text/plain string %s
 """
+# Sends ten requests on each connection, and exits at the first failure.
+REQUESTS = """import http.client, time
+for _ in range(2000):
+    connection = http.client.HTTPConnection("%s", timeout=10)
+    for _ in range(10):
+        connection.request("GET", "/")
+        print(connection.getresponse().read().decode(), flush=True)
+        time.sleep(0.05)
+    connection.close()
+"""
 
 
 def examples(language):
@@ -30,9 +41,12 @@ def start_haproxy_pair(lab, servers, groups):
         pytest.skip("haproxy is not installed")
     with open("/lib/systemd/system/haproxy.service", encoding="utf-8") as file:
         unit = re.sub(r"(?m)^BindReadOnlyPaths=.*\n", "", file.read())  # The lab has no /dev/log.
-    c = servers(NODES, units={"haproxy": unit}, arbiter="ping", groups=[groups.replace("10.0.0.", lab.floating().rpartition(".")[0] + ".")])
+    c = servers(NODES, units={"haproxy": unit}, arbiter="ping", watch=False,
+                groups=[groups.replace("10.0.0.", lab.floating().rpartition(".")[0] + ".")])
     for name, server in c.server.items():
         server.write("etc/haproxy/haproxy.cfg", HAPROXY % (examples("haproxy")[0], name))
+        server.wait_up()
+        server.sh("systemctl start haproxy")
     c.start()
     return c
 
@@ -44,16 +58,32 @@ def wait_served_by(client, address, name):
 
 def test_standby_haproxy_takes_over_after_a_power_cut(lab, servers):
     c = start_haproxy_pair(lab, servers, examples("haven")[0])
-    client, active = lab.add_client(), c.owner("proxy")
+    client, active = lab.add_client(), "lb1"
     wait_served_by(client, c.address, active)
     c.haven("health", "--timeout", "1m")
     c[active].sh("systemctl reload haproxy")
     c.power_cut(active)
-    wait_served_by(client, c.address, NODES[active == "lb1"])
+    wait_served_by(client, c.address, "lb2")
+
+
+def test_both_machines_are_rebooted_in_turn_without_a_failed_request(lab, servers):
+    c = start_haproxy_pair(lab, servers, examples("haven")[0])
+    client = lab.add_client()
+    wait_served_by(client, c.address, "lb1")
+    requests = client.start("requests", sys.executable, "-c", REQUESTS % c.address)
+    for name in NODES:
+        c.haven("health", "--timeout", "2m")
+        c[name].sh(examples("sh")[0].replace("lb1", name).replace("reboot", "systemctl stop havend haproxy"))
+        c.power_cut(name)
+        c.power_on(name)
+        c[name].sh("systemctl start haproxy")
+        c.wait_node(name, "standby")
+        c.haven("online", "--wait", name)
+    assert requests.alive() and set(requests.output().split()) == set(NODES), requests.output()[-2000:]
 
 
 def test_address_leaves_a_failed_haproxy_when_both_are_active(lab, servers):
-    c = start_haproxy_pair(lab, servers, examples("haven")[1])
+    c = start_haproxy_pair(lab, servers, "".join(examples("haven")))
     client, second = lab.add_client(), c.address.rpartition(".")[0] + ".112"
     wait_served_by(client, c.address, "lb1")
     wait_served_by(client, second, "lb2")
