@@ -61,6 +61,9 @@ and end of the whole text. For example, "(\*PERL)(?i)ready" ignores case, and "(
 Checks open files as the _checker user_: _haven_, or _nobody_ if that account does not exist. This user must be able to read *ca*,
 *certificate*, *key* and *password-file*. If a *ca* file or a *password-file* is unreadable, the check is _unknown_.
 
+The same user must be able to write to a *socket*, or else the check is _unknown_. The user's supplementary groups do not apply. A socket
+that does not exist counts as a refused connection.
+
 # CHECK TYPES
 
 ## check
@@ -102,13 +105,16 @@ These settings apply to all check types.
 
 ## check tcp
 
-Opens a TCP connection, optionally sends data and matches the response, and closes the connection.
+Connects to a TCP port or a Unix socket, optionally sends data and matches the response, and closes the connection.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Server to connect to. Required. With *socket*, omit this setting.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Required.
+	Port of the server. Range: 1 to 65535. Required. With *socket*, omit this setting.
+
+*socket* = _PATH_
+	Unix stream socket to connect to, such as HAProxy's statistics socket; see *File access*. *source* is then not allowed. Default: none.
 
 *send* = _TEXT_
 	Data to send after connecting, with the escape sequences \\r, \\n, \\t and \\xHH. In single quotes, the backslashes need not be doubled,
@@ -126,6 +132,14 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 
 *address* = _ADDRESS_
 	IP address to connect to, regardless of the host in *url*. Default: the host in *url*.
+
+*socket* = _PATH_
+	Unix stream socket to connect to, regardless of the host in *url*; see *File access*. *address* and *source* are then not allowed.
+	Default: none.
+
+*proxy-protocol* = yes|no
+	Whether each connection begins with a header of the PROXY protocol, version 1, as HAProxy's _accept-proxy_ requires. The header has the
+	addresses of the connection itself. Default: no.
 
 *method* = *GET*|*HEAD*|*OPTIONS*|*POST*
 	Request method. Default: GET.
@@ -355,6 +369,15 @@ Checks that a program is running on the local machine. Zombie processes are igno
 
 *least* = _NUMBER_
 	Minimum number of matching processes. Range: 1 to 100000. Default: 1.
+
+## check systemd
+
+Checks that a systemd unit of the local machine is active or reloading. Any other state fails the probe with the reason *mismatch*, and an
+unknown unit with *missing*. The check reads the state over the system bus (D-Bus), and is _unknown_ without that bus. An active unit can
+still hang, so prefer a check that uses the service.
+
+*unit* = _NAME_
+	Name or alias of the unit. A name without a suffix such as _.socket_ means a service. Required.
 
 ## check interface
 

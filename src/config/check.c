@@ -40,6 +40,7 @@ static const char *const check_type_names[CHECK_TYPE_COUNT] = {
         [CHECK_RADIUS] = "radius",
         [CHECK_INTERFACE] = "interface",
         [CHECK_MIRROR] = "mirror",
+        [CHECK_SYSTEMD] = "systemd",
 };
 
 const char *config_check_type_name(enum check_type kind)
@@ -140,11 +141,12 @@ int config_check_copy(const struct config_check *from, struct config_check *ret_
 static void encode_setting(struct writer *to, const struct config_setting *w,
                            const struct setting_target *from, bool *ret_missing)
 {
+        const struct config_check *c = from->object;
         struct value_strings texts = {0};
 
         w->type->format(w, from, &texts);
         if (texts.count == 0) {
-                *ret_missing |= w->required;
+                *ret_missing |= w->required && !(w->replaced_by_socket && c->socket);
         } else {
                 writer_put_text(to, w->name);
                 writer_put_u8(to, (uint8_t)texts.count);
@@ -287,13 +289,16 @@ static void format_command_target(const struct check_command *k, char text[stati
                 n += (size_t)snprintf(text + n, CHECK_TARGET_SIZE - n, " %s", *h);
 }
 
-static void format_url_target(const char *url, char text[static CHECK_TARGET_SIZE])
+static void format_http_target(const struct config_check *c, char text[static CHECK_TARGET_SIZE])
 {
+        const char *url = c->http.url ? c->http.url : "http";
         FILE *to = fmemopen(text, CHECK_TARGET_SIZE, "w");
 
         if (!to)
                 abort();
         url_print_masked(url, strlen(url), false, to);
+        if (c->socket)
+                fprintf(to, " at %s", c->socket);
         fclose(to);
         text[CHECK_TARGET_SIZE - 1] = '\0';
 }
@@ -303,7 +308,11 @@ static void format_url_target(const char *url, char text[static CHECK_TARGET_SIZ
 static bool format_non_address_target(const struct config_check *c, char text[static CHECK_TARGET_SIZE])
 {
         switch (c->type) {
-        case CHECK_HTTP: format_url_target(c->http.url ? c->http.url : "http", text); return true;
+        case CHECK_TCP:
+                if (c->socket)
+                        snprintf(text, CHECK_TARGET_SIZE, "socket %s", c->socket);
+                return c->socket != NULL;
+        case CHECK_HTTP: format_http_target(c, text); return true;
         case CHECK_COMMAND: format_command_target(&c->command, text); return true;
         case CHECK_FILE:
                 snprintf(text, CHECK_TARGET_SIZE, "file %s", c->file.path ? c->file.path : "");
@@ -321,6 +330,9 @@ static bool format_non_address_target(const struct config_check *c, char text[st
                 return true;
         case CHECK_PROCESS:
                 snprintf(text, CHECK_TARGET_SIZE, "process %s", c->process.program ? c->process.program : "");
+                return true;
+        case CHECK_SYSTEMD:
+                snprintf(text, CHECK_TARGET_SIZE, "unit %s", c->systemd.unit ? c->systemd.unit : "");
                 return true;
         case CHECK_INTERFACE:
                 snprintf(text, CHECK_TARGET_SIZE, "interface %s",

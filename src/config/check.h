@@ -46,8 +46,9 @@ enum check_type {
         CHECK_INTERFACE,
         CHECK_HEARTBEAT,
         CHECK_MIRROR,
+        CHECK_SYSTEMD,
 };
-#define CHECK_TYPE_COUNT (CHECK_MIRROR + 1)
+#define CHECK_TYPE_COUNT (CHECK_SYSTEMD + 1)
 
 struct check_tcp {
         char *send;   /* Data to send, or NULL. \r \n \t \0 and \xHH are escapes. */
@@ -81,6 +82,7 @@ struct check_http {
         char *ca;     /* CA file; NULL for the system's trust store. */
         /* Client certificate and key files, or NULL. Without `key`, the key is in the certificate file. */
         char *certificate, *key;
+        bool proxy_protocol; /* Each connection begins with a header of the PROXY protocol. */
 };
 
 struct check_icmp {
@@ -151,6 +153,10 @@ struct check_load {
 struct check_process {
         char *program;
         int least; /* Minimum number of processes. */
+};
+
+struct check_systemd {
+        char *unit; /* As the user wrote it, so possibly without ".service". */
 };
 
 enum login_tls { LOGIN_TLS_NONE, LOGIN_TLS_STARTTLS, LOGIN_TLS_TLS };
@@ -235,7 +241,8 @@ struct config_check {
         struct ip ip;
         char *host; /* Host name that is resolved before each probe and replaces `ip`; or NULL. */
         uint16_t port;
-        union { /* Selected by `type`. The check owns all memory that the members point to. */
+        char *socket; /* For tcp and http: a Unix socket that replaces the address and the port; or NULL. */
+        union {       /* Selected by `type`. The check owns all memory that the members point to. */
                 struct check_tcp tcp;
                 struct check_http http;
                 struct check_icmp icmp;
@@ -254,6 +261,7 @@ struct config_check {
                 struct check_radius radius;
                 struct check_interface interface;
                 struct check_mirror mirror;
+                struct check_systemd systemd;
         };
 };
 

@@ -85,7 +85,7 @@ static struct config_entry *clone_check_for_server(const struct config_entry *e,
         bool has_port = false;
         for (size_t i = 0; (w = schema_next_setting("check", e->title, &i));)
                 has_port |= strcmp(w->name, "port") == 0 && strcmp(e->title, "mirror") != 0;
-        if (has_port && r->port && !config_entry_find(e, "port")) {
+        if (has_port && r->port && !config_entry_find(e, "port") && !config_entry_find(e, "socket")) {
                 struct config_entry *setting = config_entry_new("port", NULL, e->place);
                 config_entry_add_value(setting, port, e->place.line);
                 config_entry_add_child(mine, setting);

@@ -206,6 +206,7 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
                 else if (e)
                         store_setting_values(t, w, to, e);
                 else if (w->required && !t->incomplete &&
+                         !(w->replaced_by_socket && config_entry_find(section, "socket")) &&
                          !(strcmp(w->name, "nodes") == 0 && config_selects_by_attributes(section)))
                         config_error(t, section->place, "%s: the required setting '%s' is missing (%s)",
                                      format_section_label(section, what, sizeof(what)), w->name, w->help);

@@ -68,7 +68,8 @@ static bool defaults_to_host(const struct config_entry *check, const struct conf
         const struct config_entry *command = config_entry_find(check, "command"),
                                   *style = config_entry_find(check, "style");
 
-        if (!w->defaults_to_host || config_entry_find(check, w->name))
+        if (!w->defaults_to_host || config_entry_find(check, w->name) ||
+            (w->replaced_by_socket && config_entry_find(check, "socket")))
                 return false;
         if (!w->is_list || (style && style->value_count == 1 && strcmp(style->value[0].text, "mon") == 0))
                 return true;

@@ -9,6 +9,8 @@
 #define SECOND 1000000LL
 #define HOUR   (3600 * SECOND)
 
+#define SOCKET_PATH_SIZE 108 /* The size of sun_path in unix(7). */
+
 static const char *const http_methods[] = {"GET", "HEAD", "OPTIONS", "POST", NULL};
 static const char *const redirect_modes[] = {"stay", "follow", NULL};
 static const char *const dns_types[] = {"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT", NULL};
@@ -36,9 +38,12 @@ const struct config_setting schema_check_settings[] = {
          .help = "whether a group's check runs on all nodes of the group"},
 
         {"check tcp", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check tcp", "port", &value_type_port, .required = true, .offset = CHECK_OFFSET(port),
-         .help = "port to connect to"},
+         .replaced_by_socket = true, .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
+        {"check tcp", "port", &value_type_port, .required = true, .replaced_by_socket = true,
+         .offset = CHECK_OFFSET(port), .help = "port to connect to"},
+        {"check tcp", "socket", &value_type_file, .offset = CHECK_OFFSET(socket), .max = SOCKET_PATH_SIZE,
+         .default_value = "", .original_default = "",
+         .help = "Unix socket to connect to, instead of address and port"},
 
         {"check tcp", "send", &value_type_string, .offset = CHECK_OFFSET(tcp.send), .max = 512,
          .default_value = "", .help = "data to send after connecting"},
@@ -49,6 +54,12 @@ const struct config_setting schema_check_settings[] = {
          .max = 512, .help = "URL to request"},
         {"check http", "address", &value_type_ip, .offset = CHECK_OFFSET(ip), .default_value = "",
          .help = "address to connect to; default: the host in url"},
+        {"check http", "socket", &value_type_file, .offset = CHECK_OFFSET(socket), .max = SOCKET_PATH_SIZE,
+         .default_value = "", .original_default = "",
+         .help = "Unix socket to connect to, instead of the host in url"},
+        {"check http", "proxy-protocol", &value_type_optional_bool,
+         .offset = CHECK_OFFSET(http.proxy_protocol), .default_value = "no", .original_default = "",
+         .help = "whether the connection begins with a PROXY protocol header"},
         {"check http", "method", &value_type_choice, .choices = http_methods,
          .offset = CHECK_OFFSET(http.method), .default_value = "GET", .help = "HTTP request method"},
         {"check http", "host", &value_type_string, .offset = CHECK_OFFSET(http.host), .max = 128,
@@ -171,6 +182,9 @@ const struct config_setting schema_check_settings[] = {
          .help = "name of the program that must be running"},
         {"check process", "least", &value_type_int, .offset = CHECK_OFFSET(process.least), .min = 1,
          .max = 100000, .default_value = "1", .help = "minimum number of processes"},
+
+        {"check systemd", "unit", &value_type_unit, .required = true, .offset = CHECK_OFFSET(systemd.unit),
+         .max = 128, .help = "the systemd unit that must be active"},
 
         {"check interface", "device", &value_type_interface, .required = true,
          .offset = CHECK_OFFSET(interface.device), .max = 16,

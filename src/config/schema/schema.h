@@ -50,6 +50,7 @@ struct config_setting {
         bool is_list;
         bool repeatable; /* A list whose values may also be given on several lines. */
         bool required;
+        bool replaced_by_socket;    /* A check that has `socket` needs no value, and gets no default. */
         bool defaults_to_host;      /* In a watch or pool, defaults to the host being checked. */
         size_t offset;              /* Offset of the field in the section's struct. */
         size_t count_offset;        /* Offset of the number of values in a list. */
@@ -126,12 +127,13 @@ void config_list_format(const struct config_setting *w, const struct setting_tar
 extern const struct value_type value_type_string, value_type_url, value_type_allocated_url, value_type_regex,
         value_type_status_ranges, value_type_headers, value_type_dns_answers, value_type_host,
         value_type_hostnames, value_type_bytes, value_type_penalty, value_type_file, value_type_line,
-        value_type_interface, value_type_sip_uri, value_type_digest;                /* value/check.c */
-extern const struct value_type value_type_command, value_type_environment;          /* value/command.c */
-extern const struct value_type value_type_optional_choice, value_type_optional_int; /* value/basic.c */
+        value_type_interface, value_type_sip_uri, value_type_digest, value_type_unit; /* value/check.c */
+extern const struct value_type value_type_command, value_type_environment;            /* value/command.c */
+extern const struct value_type value_type_optional_choice, value_type_optional_int;   /* value/basic.c */
+extern const struct value_type value_type_optional_bool;                              /* value/basic.c */
 extern const struct value_type value_type_label, value_type_inverted_bool, value_type_repeat_count,
-        value_type_routes, value_type_routing_table; /* value/address.c */
-extern const struct value_type value_type_endpoint;  /* value/director.c */
+        value_type_routes, value_type_rules, value_type_routing_table; /* value/address.c */
+extern const struct value_type value_type_endpoint;                    /* value/director.c */
 /* value/link.c */
 extern const struct value_type value_type_serial_lines, value_type_broadcasts, value_type_multicast_ttl;
 extern const struct value_type value_type_span, value_type_int, value_type_port, value_type_bool,

@@ -147,6 +147,7 @@ static void validate_tls_settings(struct config_tree *t, const struct config_che
         case CHECK_SIP:
         case CHECK_RADIUS:
         case CHECK_INTERFACE:
+        case CHECK_SYSTEMD:
         case CHECK_MIRROR: break;
         }
 }
@@ -192,6 +193,20 @@ static void validate_user(struct config_tree *t, const struct config_check *k)
                         "check %s: '%s' is not a valid value for 'user'; write USER or USER:GROUP with names "
                         "rather than numbers, such as root or mysql:adm",
                         k->name, user);
+}
+
+static void validate_socket(struct config_tree *t, const struct config_check *k)
+{
+        const char *word = k->ip.family || k->host ? "address"
+                           : k->port               ? "port"
+                           : k->source.family      ? "source"
+                                                   : NULL;
+
+        if (word)
+                config_error(t, k->place,
+                             "check %s: the '%s' setting does not apply to a Unix socket; remove either '%s' "
+                             "or 'socket'",
+                             k->name, word, word);
 }
 
 /* An SMTP check with a timeout below this value gets a warning. Some mail servers delay their greeting to
@@ -268,6 +283,8 @@ static void validate_check_settings(struct config_tree *t, const struct config_c
                         t, k->place,
                         "check %s: libpq does not support setting a source address; remove the 'source' setting",
                         k->name);
+        if (k->socket)
+                validate_socket(t, k);
         if (k->type == CHECK_COMMAND)
                 warn_about_nagios_host(t, k);
         if (k->type == CHECK_COMMAND && k->command.user)

@@ -305,6 +305,16 @@ static void format_optional_int(const struct config_setting *w, const struct set
 
 const struct value_type value_type_optional_int = {"a number", parse_integer, format_optional_int};
 
+/* Prints only "yes", for the same reason. */
+static void format_optional_bool(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
+{
+        if (*SETTING_FIELD(bool, w, from))
+                format_bool(w, from, to);
+}
+
+const struct value_type value_type_optional_bool = {"yes or no", parse_bool, format_optional_bool};
+
 #define PROFILE_AUTO 3
 
 /* Validates the profile and records whether it is "auto". apply_timing_profile() in build/build.c derives the

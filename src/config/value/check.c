@@ -372,6 +372,27 @@ static int parse_interface(const struct config_setting *w, const struct setting_
 const struct value_type value_type_interface = {"an interface name", parse_interface, format_string,
                                                 free_string};
 
+/* Accepts the characters that systemd.unit(5) allows. */
+static int parse_unit(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
+{
+        const char *at = strchr(text, '@');
+        bool valid = text[0] != '\0' && at != text;
+
+        for (const char *c = text; *c; c++)
+                valid &= isascii(*c) && (isalnum((unsigned char)*c) || strchr(":-_.\\@", *c));
+        if (!valid)
+                snprintf(why, size, "is not a valid systemd unit name; write, for example, haproxy");
+        else if (at && (at[1] == '\0' || at[1] == '.'))
+                snprintf(why, size, "is a systemd template; specify an instance, such as %.*s@main",
+                         (int)(at - text), text);
+        else
+                return parse_string(w, to, text, why, size);
+        return -EINVAL;
+}
+
+const struct value_type value_type_unit = {"a unit name", parse_unit, format_string, free_string};
+
 /* The value is sent in a line-based protocol, so it must not contain control characters that could start
  * another line. */
 static int parse_single_line(const struct config_setting *w, const struct setting_target *to,

@@ -23,7 +23,8 @@ helpers += {'haven-checker': {
 
 # Runs one probe of this machine, which may hang.
 helpers += {'haven-look': {
-  'sources': files('helpers/local_probe.c'),
+  'sources': files('helpers/local_probe.c', 'helpers/unit_probe.c'),
+  'dependencies': [systemd_headers, cc.find_library('dl', required: false)],
   'link_with': base_lib,
 }}
 

@@ -182,7 +182,7 @@ static void format_service_endpoint(const struct config_group *g, char *text, si
                 if (g->resource[i].kind == RESOURCE_ADDRESS)
                         ip_format(&g->resource[i].address.ip, address);
         for (size_t i = g->check_count; i-- > 0;)
-                if (g->check[i].type == CHECK_TCP || g->check[i].type == CHECK_TLS)
+                if ((g->check[i].type == CHECK_TCP || g->check[i].type == CHECK_TLS) && !g->check[i].socket)
                         port = g->check[i].port;
         snprintf(text, size, "%s %u", address, port);
 }

@@ -24,7 +24,8 @@ static const struct problem_type group_unreachable = {
                 "check the firewall and the routes of the active node; if the standby is not meant to reach the service, add group-unreachable to the cluster's 'accept' setting",
 };
 
-/* Manual: A group starts no program, and its check of a process or a local port fails on a standby node. */
+/* Manual: A group starts no program, and its check of a process, a unit, a Unix socket or a local port fails
+ * on a standby node. */
 static const struct problem_type standby_check_down = {
         .code = "standby-check-down",
         .severity = SEVERITY_WARNING,
@@ -39,7 +40,7 @@ static struct ip get_target(const struct config_check *check)
         struct ip ip = {0};
         uint16_t port;
 
-        if (check->ip.family || !start)
+        if (check->ip.family || check->socket || !start)
                 return check->ip;
         start += strlen("://");
         size_t n = strcspn(start, "/?#");
@@ -83,7 +84,8 @@ static const struct problem_type *classify_check(const struct core *core, int gr
                 return NULL;
         if (target.family && is_plain_virtual_ip(&core->config->group[group], &target))
                 return &group_unreachable;
-        bool is_local = check->type == CHECK_PROCESS || (target.family && ip_is_loopback(&target));
+        bool is_local = check->type == CHECK_PROCESS || check->type == CHECK_SYSTEMD || check->socket ||
+                        (target.family && ip_is_loopback(&target));
         return is_local && !starts_programs(core, group) ? &standby_check_down : NULL;
 }
 

@@ -1,5 +1,5 @@
 /* The haven-look helper program. It performs one probe of the local machine for the check types file,
- * heartbeat, disk, load, process and interface.
+ * heartbeat, disk, load, process, interface and systemd.
  *
  * This is a separate program because a path can be on an unreachable file server, where any access may hang
  * forever. haven-checker abandons a hung haven-look at the timeout, like any other command.
@@ -7,9 +7,10 @@
  *      haven-look file PATH AGE SIZE           haven-look disk PATH FREE INODES SPACE
  *      haven-look heartbeat PATH MILLISECONDS -
  *      haven-look load - PERCENT MINUTES       haven-look process PROGRAM LEAST -
- *      haven-look interface DEVICE SPEED -
+ *      haven-look interface DEVICE SPEED -      haven-look systemd UNIT - -
  *
  * The exit status is an `enum probe_exit_status`, and the first line of output describes the result. */
+#include "local_probe.h"
 #include "percent.h"
 
 #include "base/duration.h"
@@ -31,13 +32,6 @@
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
-
-enum probe_exit_status {
-        PROBE_EXIT_OK = 0,
-        PROBE_EXIT_THRESHOLD = 1,
-        PROBE_EXIT_MISSING = 2,
-        PROBE_EXIT_ERROR = 3
-};
 
 /* Prints the error in errno for `path`, and returns the exit status for it. A missing path means that the
  * check fails (PROBE_EXIT_MISSING). Any other error, such as a lack of permission, says nothing about the
@@ -265,6 +259,8 @@ int main(int argc, char **argv)
                         return probe_process(of, first);
                 if (strcmp(argv[1], "interface") == 0)
                         return probe_interface(of, first);
+                if (strcmp(argv[1], "systemd") == 0)
+                        return probe_systemd_unit(of);
         }
         fprintf(stderr, "haven-look is an internal helper of haven-checker; do not run it directly\n");
         return PROBE_EXIT_ERROR;

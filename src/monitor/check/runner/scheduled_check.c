@@ -178,6 +178,8 @@ static void handle_probe_error(struct scheduled_check *l, int error)
 {
         struct probe_result result = {.reason = reason_from_errno(-error, false), .detail = -error};
 
+        if (l->check.socket != NULL)
+                probe_set_unix_error(&result, -error);
         handle_probe_result(l, &result);
 }
 

@@ -26,6 +26,7 @@ static const struct {
         [CHECK_LOAD] = {.here = &probe_local},
         [CHECK_PROCESS] = {.here = &probe_local},
         [CHECK_INTERFACE] = {.here = &probe_local},
+        [CHECK_SYSTEMD] = {.here = &probe_local},
         [CHECK_MIRROR] = {.here = &probe_mirror},
         [CHECK_FTP] = {.object = "haven-check-curl.so"},
         [CHECK_SMTP] = {.object = "haven-check-curl.so"},

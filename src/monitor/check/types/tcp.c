@@ -1,5 +1,5 @@
-/* The `tcp` check type of haven-checker. It opens a connection, and optionally sends a string and matches the
- * response. */
+/* The `tcp` check type of haven-checker. It connects to a TCP port or a Unix socket, and optionally sends a
+ * string and matches the response. */
 #include "monitor/check/probe.h"
 #include "monitor/check/types/common/pattern_cache.h"
 
@@ -157,7 +157,7 @@ static bool handle_connect_result(struct probe *probe, uint32_t events)
         probe->connected = error == 0;
         if (error != 0)
                 finish_probe(probe, reason_from_errno(error, false), error);
-        else if (is_connected_to_itself(probe))
+        else if (probe->check->socket == NULL && is_connected_to_itself(probe))
                 finish_probe(probe, REASON_REFUSED, 0);
         else if (text != NULL && send(probe->polled.fd, bytes, unescape_send_string(text, bytes),
                                       MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
@@ -195,7 +195,8 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         if (check->tcp.expect != NULL)
                 probe->response = malloc(RESPONSE_SIZE_MAX + 1);
         if (check->tcp.expect == NULL || probe->response != NULL)
-                fd = probe_connect(&check->ip, check->port, &check->source);
+                fd = check->socket != NULL ? probe_connect_unix(check->socket)
+                                           : probe_connect(&check->ip, check->port, &check->source);
         r = fd < 0 ? fd : poller_add(context->poller, &probe->polled, fd, on_ready);
         if (r != 0) {
                 if (fd >= 0)

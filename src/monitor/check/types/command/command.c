@@ -160,6 +160,7 @@ static enum probe_reason reason_from_local_helper(int status)
         case 0: return REASON_OK;
         case 1: return REASON_THRESHOLD;
         case 2: return REASON_MISSING;
+        case 4: return REASON_MISMATCH;
         default: return REASON_LOCAL_ERROR;
         }
 }

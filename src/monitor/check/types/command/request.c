@@ -129,6 +129,7 @@ static void append_local_check_command(struct command_request_buffer *r, const c
                 numbers[0] = c->load.percent_max;
                 numbers[1] = c->load.minutes;
                 break;
+        case CHECK_SYSTEMD: of = c->systemd.unit; break;
         case CHECK_INTERFACE:
                 of = c->interface.device;
                 numbers[0] = c->interface.speed_min;

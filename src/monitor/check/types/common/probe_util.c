@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 void probe_set_message(struct probe_result *e, const char *format, ...)
@@ -53,4 +54,35 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)
                 return r;
         }
         return fd;
+}
+
+int probe_connect_unix(const char *path)
+{
+        struct sockaddr_un to = {.sun_family = AF_UNIX};
+        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+        if (fd == -1)
+                return -errno;
+        text_copy(to.sun_path, sizeof(to.sun_path), path);
+        if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0)
+                return fd;
+        int r = -errno;
+        close(fd);
+        return r;
+}
+
+/* A missing socket counts as a refused connection, because it is the usual sign that nothing is listening, and
+ * because that reason is tolerated while a group starts. */
+void probe_set_unix_error(struct probe_result *e, int error)
+{
+        *e = (struct probe_result){.reason = reason_from_errno(error, false), .detail = error};
+        if (error == ENOENT || error == ENOTDIR) {
+                e->reason = REASON_REFUSED;
+                probe_set_message(e, "the socket does not exist");
+        } else if (error == EAGAIN) {
+                e->reason = REASON_REFUSED;
+                probe_set_message(e, "the server's queue of connections is full");
+        } else if (error == EACCES) {
+                probe_set_message(e, "give the checker user (haven, or else nobody) access to the socket");
+        }
 }

@@ -44,8 +44,8 @@ static bool is_check_supported(const struct config_check *check)
         struct http_url url;
 
         return h->version == HTTP_VERSION_1_1 && h->method != METHOD_POST && h->body == NULL &&
-               h->digest == NULL && http_url_parse(h->url, &url) &&
-               (check->ip.family != 0 || url.ip.family != 0);
+               h->digest == NULL && !h->proxy_protocol && check->socket == NULL &&
+               http_url_parse(h->url, &url) && (check->ip.family != 0 || url.ip.family != 0);
 }
 
 /* --- The request --- */

@@ -22,6 +22,7 @@
 struct probe {
         struct probe_curl_loop *loop;
         const struct check_http *check;
+        const char *socket; /* The Unix socket to connect to, or NULL. */
         CURL *easy;
         struct curl_slist *headers, *connect_to;
         size_t header_bytes;
@@ -84,6 +85,8 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
                 result.detail = ENOMEM;
         } else {
                 probe_curl_convert_result(easy, code, p->error, &result);
+                if (code == CURLE_COULDNT_CONNECT && p->socket != NULL && result.detail != 0)
+                        probe_set_unix_error(&result, result.detail);
         }
         probe_free(p);
         on_done(callback_user, &result);
@@ -164,6 +167,8 @@ static void set_curl_options(struct probe *p)
         CURL *e = p->easy;
 
         curl_easy_setopt(e, CURLOPT_URL, p->check->url);
+        curl_easy_setopt(e, CURLOPT_UNIX_SOCKET_PATH, p->socket);
+        curl_easy_setopt(e, CURLOPT_HAPROXYPROTOCOL, p->check->proxy_protocol ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER, p->error);
         curl_easy_setopt(e, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(e, CURL_OPTION_REDIR_PROTOCOLS, CURL_PROTOCOLS_HTTP);
@@ -203,6 +208,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                 return -ENOMEM;
         p->loop = shared;
         p->check = &check->http;
+        p->socket = check->socket;
         p->on_done = on_done;
         p->user = user;
         p->easy = probe_curl_acquire_handle(p->loop);

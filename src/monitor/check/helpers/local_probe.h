@@ -1,0 +1,13 @@
+/* The declarations that the files of haven-look share. */
+#pragma once
+
+enum probe_exit_status {
+        PROBE_EXIT_OK = 0,
+        PROBE_EXIT_THRESHOLD = 1,
+        PROBE_EXIT_MISSING = 2,
+        PROBE_EXIT_ERROR = 3,
+        PROBE_EXIT_MISMATCH = 4,
+};
+
+/* Checks that the unit is active, and prints its state. A name without a unit type means a service. */
+enum probe_exit_status probe_systemd_unit(const char *name);
