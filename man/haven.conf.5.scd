@@ -322,10 +322,22 @@ address.
 	"NETWORK via GATEWAY", optionally followed by "metric NUMBER"; the lowest metric wins. With the network *default*, the node's outgoing
 	connections use the virtual IP. A route that cannot be added is reported and retried, and the address stays up. Default: none.
 
+	Add "onlink" for a gateway that is on the interface but outside its subnets. "blackhole NETWORK" discards the packets for a network; it
+	is not allowed for a link-local IPv6 address.
+
 *table* = _NUMBER_
 	Routing table for the routes of *route*, or for your own. A policy rule with priority 32000 selects it for packets from the virtual IP,
 	so that replies can use another router than the node's other traffic. Range: 1 to 2147483647, except 253 to 255.
 	Default: the main table.
+
+*rule* = _LIST_
+	Up to 8 policy rules that select *table* for further packets, and are added and removed with the virtual IP. A rule combines the
+	conditions "from NETWORK", "to NETWORK", "iif INTERFACE" and "fwmark NUMBER[/MASK]" of *ip-rule*(8), and applies to the IP version of
+	the address. "priority NUMBER", from 1 to 32765, replaces the priority 32000. Of the addresses of one IP version that share a table,
+	only one can have rules. Default: none.
+
+	haven restores missing routes and rules within seconds. If all processes of havend are killed, the rules, the IPv4 blackhole routes and
+	the IPv4 routes in *table* remain until havend starts again.
 
 *provider* = *none*|*hetzner-floating*|*hetzner-alias*|*aws-private*|*aws-elastic*|*aws-route*|*openstack-floating*|*script*
 	The cloud API through which the active node assigns the virtual IP to itself; see *haven-cloud*(7). *verify*, *announce-interval*, *mac*

@@ -6,6 +6,7 @@
 #define GROUPS_MAX                   64
 #define TARGET_ADDRESSES_MAX         8
 #define ROUTES_MAX                   16
+#define RULES_MAX                    8
 #define RESOURCES_MAX                32   /* Per group. */
 #define VIRTUAL_IPS_MAX              1024 /* Virtual IPs per node, limited by the shared memory state. */
 #define CHECKS_MAX                   8    /* Per group, node, pool or service. */

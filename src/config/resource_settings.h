@@ -55,6 +55,8 @@ struct config_address_resource {
         struct route route[ROUTES_MAX]; /* Routes that move with the address and use it as source. */
         size_t route_count;
         int table; /* Routing table for these routes and for traffic from the address; 0 is the main table. */
+        struct route_rule rule[RULES_MAX]; /* Further traffic that uses `table`. */
+        size_t rule_count;
         /* The cloud provider. In the resource driver's copy of this struct, only `type` is set. */
         struct config_provider provider;
         struct config_bgp bgp;

@@ -38,6 +38,8 @@ static int parse_routes(const struct config_setting *w, const struct setting_tar
 
         if (route_parse(text, &route, why, size) < 0)
                 return -EINVAL;
+        if (route.destination.family == 0)
+                route.destination.family = r->address.ip.family;
         for (size_t i = 0; i < r->address.route_count; i++)
                 if (ip_equal(&r->address.route[i].destination, &route.destination) &&
                     r->address.route[i].prefix_length == route.prefix_length &&
@@ -68,6 +70,43 @@ static void format_routes(const struct config_setting *w, const struct setting_t
 }
 
 const struct value_type value_type_routes = {"routes", parse_routes, format_routes};
+
+static int parse_rules(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
+{
+        struct config_resource *r = to->object;
+        struct route_rule rule;
+        char other[RULE_TEXT_SIZE];
+
+        if (route_rule_parse(text, &rule, why, size) < 0)
+                return -EINVAL;
+        for (const struct route_rule *o = r->address.rule; o < r->address.rule + r->address.rule_count; o++)
+                if (route_rule_covers(o, &rule) || route_rule_covers(&rule, o)) {
+                        text_format(why, size, "overlaps the rule \"%s\"; keep only the more general one",
+                                    route_rule_format(o, other));
+                        return -EINVAL;
+                }
+        if (r->address.rule_count == (size_t)w->max) {
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
+                         (long long)w->max);
+                return -EINVAL;
+        }
+        r->address.rule[r->address.rule_count++] = rule;
+        return 0;
+}
+
+static void format_rules(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
+{
+        const struct config_resource *r = from->object;
+        char text[RULE_TEXT_SIZE];
+
+        (void)w;
+        for (size_t i = 0; i < r->address.rule_count; i++)
+                value_strings_add(to, "%s", route_rule_format(&r->address.rule[i], text));
+}
+
+const struct value_type value_type_rules = {"policy rules", parse_rules, format_rules};
 
 /* The kernel's reserved routing tables: default, main and local (linux/rtnetlink.h). */
 #define RESERVED_TABLE_FIRST 253

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/supervisor/cgroup.h"
 #include "net/address/lease_gate/gate.h"
+#include "net/address/orphans.h"
 #include "net/address/remove.h"
 
 #include <signal.h>
@@ -139,6 +140,7 @@ void supervisor_force_release(struct supervisor *s, const char *why)
         s->kill_deadline = instant_add(instant_now(), KILL_WAIT_TIMEOUT);
         supervisor_kill_leftover_processes(s, instant_now());
         atomic_fetch_add(&l->forced_releases, 1);
+        vip_remove_orphaned_routes(); /* Last, because it is slow with a large routing table. */
         log_error("released by the supervisor: %s; havend stopped %u group%s by force: %u address%s "
                   "removed, %u remaining, processes killed%s%s",
                   why, groups, groups == 1 ? "" : "s", removed, removed == 1 ? "" : "es", left,
@@ -200,10 +202,12 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
                 supervisor_force_release(s, why);
         } else {
                 remove_addresses(l, false, &removed);
-                if (removed)
+                if (removed) {
+                        vip_remove_orphaned_routes();
                         log_warning(
                                 "address: havend removed %u virtual IPs from this node by force, because its haven-core process had not removed them in time",
                                 removed);
+                }
         }
         if (count_remaining_addresses(l) > 0 || is_group_release_unfinished(s))
                 s->lease_due = instant_add(now, RECHECK_INTERVAL);

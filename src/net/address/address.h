@@ -116,9 +116,11 @@ struct address {
         struct route route[ADDRESS_ROUTES_MAX];
         size_t route_count;
         uint32_t table;
+        struct route_rule rule[ADDRESS_RULES_MAX];
+        size_t rule_count;
         bool routed;     /* Some of the routes might be in the kernel. */
         int route_error; /* The error of the first route that could not be added, or 0. */
-        char route_text[ROUTE_TEXT_SIZE + 40]; /* The route to which `route_error` applies. */
+        char route_text[RULE_TEXT_SIZE + 16]; /* The route or rule to which `route_error` applies. */
         address_event_fn *on_event;
         void *user;
 

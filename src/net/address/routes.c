@@ -1,11 +1,13 @@
-/* Adds and removes the routes and the policy rule that belong to a virtual IP.
+/* Adds and removes the routes and the policy rules that belong to a virtual IP.
  *
  * Routes can disappear, for example when the network is restarted or an interface goes down. Noticing that
  * would require monitoring all routes of the machine, of which there can be a million. The routes are
  * therefore simply added again with each lifetime update of the address, which leaves existing ones
- * unchanged. Routes that outlive this process match no traffic, because their source is the virtual IP. */
+ * unchanged. orphans.c removes the routes and rules that outlive their address and this process. */
 
 #include "net/address/address.h"
+
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -55,6 +57,27 @@ void vip_routes_report(struct address *a)
                 address_emit_event(a, ADDRESS_EV_ROUTE_STATUS, "all of its routes have been added");
 }
 
+/* Returns 0, or the first error with a description of its rule in `what`. */
+static int add_rules(struct address *a, char *what, size_t size)
+{
+        struct netlink *requests = &a->manager->requests;
+        char text[RULE_TEXT_SIZE];
+        int r = netlink_rule_add(requests, &a->ip, a->table);
+
+        if (r < 0 && r != -EEXIST) {
+                text_format(what, size, "the rule for table %u (policy routing)", a->table);
+                return r;
+        }
+        for (size_t i = 0; i < a->rule_count; i++) {
+                r = netlink_selector_add(requests, a->ip.family, &a->rule[i], a->table);
+                if (r < 0 && r != -EEXIST) {
+                        text_format(what, size, "the rule \"%s\"", route_rule_format(&a->rule[i], text));
+                        return r;
+                }
+        }
+        return 0;
+}
+
 void vip_routes_add(struct address *a, uint32_t valid_s)
 {
         struct netlink *requests = &a->manager->requests;
@@ -72,12 +95,12 @@ void vip_routes_add(struct address *a, uint32_t valid_s)
                         snprintf(what, sizeof(what), "the route \"%s\"", route_format(&a->route[i], text));
                 }
         }
-        /* Add the policy rule, which directs the address's traffic to its routing table, only after that
-         * table has its routes. */
-        int r = a->table ? netlink_rule_add(requests, &a->ip, a->table) : 0;
-        if (r < 0 && r != -EEXIST && error == 0) {
+        /* Add the policy rules, which direct traffic to the routing table, only after it has its routes. */
+        char rule[sizeof(what)];
+        int r = a->table ? add_rules(a, rule, sizeof(rule)) : 0;
+        if (r < 0 && error == 0) {
                 error = r;
-                snprintf(what, sizeof(what), "the rule for table %u (policy routing)", a->table);
+                text_copy(what, sizeof(what), rule);
         }
         record_route_result(a, error, what);
 }
@@ -90,11 +113,14 @@ void vip_routes_remove(struct address *a)
                 return;
         a->routed = false;
         a->route_error = 0;
+        if (a->rule_count > 0)
+                netlink_selector_flush(requests, a->ip.family, a->table);
         if (a->table)
                 netlink_rule_remove(requests, &a->ip, a->table);
-        for (size_t i = 0; a->ifindex && i < a->route_count; i++) {
+        for (size_t i = 0; i < a->route_count; i++) {
                 const struct netlink_route route = to_netlink_route(a, i, NETLINK_INFINITE_LIFETIME);
-                netlink_route_remove(requests, &route);
+                if (a->ifindex || route.route.blackhole)
+                        netlink_route_remove(requests, &route);
         }
 }
 
@@ -106,13 +132,19 @@ void address_clear_routes(struct address *a)
 
 static bool has_same_routes(const struct address *a, const struct address_routes *routes)
 {
-        if (a->table != routes->table || a->route_count != routes->count)
+        if (a->table != routes->table || a->route_count != routes->count ||
+            a->rule_count != routes->rule_count)
                 return false;
+        for (size_t i = 0; i < routes->rule_count; i++)
+                if (!route_rule_covers(&a->rule[i], &routes->rule[i]) ||
+                    !route_rule_covers(&routes->rule[i], &a->rule[i]))
+                        return false;
         for (size_t i = 0; i < routes->count; i++) {
                 const struct route *one = &a->route[i], *other = &routes->route[i];
                 if (!ip_equal(&one->destination, &other->destination) ||
                     one->prefix_length != other->prefix_length || !ip_equal(&one->via, &other->via) ||
-                    one->metric != other->metric)
+                    one->metric != other->metric || one->onlink != other->onlink ||
+                    one->blackhole != other->blackhole)
                         return false;
         }
         return true;
@@ -127,6 +159,9 @@ void address_set_routes(struct address *a, const struct address_routes *routes)
         for (size_t i = 0; i < a->route_count; i++)
                 a->route[i] = routes->route[i];
         a->table = routes->table;
+        a->rule_count = routes->rule_count < ADDRESS_RULES_MAX ? routes->rule_count : ADDRESS_RULES_MAX;
+        for (size_t i = 0; i < a->rule_count; i++)
+                a->rule[i] = routes->rule[i];
         if (address_is_held(a) && !vip_is_lease_expired(a, instant_now()))
                 vip_write_to_kernel(a, instant_now());
 }

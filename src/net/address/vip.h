@@ -59,6 +59,7 @@ enum address_event {
 typedef void address_event_fn(void *user, struct address *a, enum address_event event, const char *text);
 
 #define ADDRESS_ROUTES_MAX 16
+#define ADDRESS_RULES_MAX  8
 
 /* The routes of an address. They are added after the address, and removed before it. */
 struct address_routes {
@@ -67,6 +68,8 @@ struct address_routes {
         /* The routing table for these routes and for all packets from the address. 0 selects the main table,
          * without a policy rule. */
         uint32_t table;
+        const struct route_rule *rule; /* Further packets that use `table`, which must not be 0. */
+        size_t rule_count;
 };
 
 /* The settings that can change while the address exists. */

@@ -1,8 +1,9 @@
-/* Validates the broadcast address and the periodic announcements of each virtual IP. Called by
- * config_validate(). */
+/* Validates the broadcast address, the periodic announcements and the routing table of each virtual IP.
+ * Called by config_validate(). */
 #include "config/validate/resource/address.h"
 
 #include "config/resource_type.h"
+#include "config/validate/constraints.h"
 
 #include <string.h>
 
@@ -53,6 +54,21 @@ static void validate_announcements(struct config_tree *t, const struct config_re
                              r->name);
 }
 
+/* An address's rules are removed by their table, which would also remove those of another address. */
+static void validate_table_of_rules(struct config_tree *t, const struct config *c,
+                                    const struct config_group *g, const struct config_resource *r)
+{
+        for (const struct config_group *og = c->group; og <= g; og++)
+                for (const struct config_resource *o = og->resource;
+                     o < og->resource + og->resource_count && o != r; o++)
+                        if (config_as_address(o)->rule_count > 0 && o->address.table == r->address.table &&
+                            o->address.ip.family == r->address.ip.family && config_groups_share_node(g, og))
+                                config_error(t, r->place,
+                                             "address %s: address %s also has rules for table %d; move the "
+                                             "rules to one of the two addresses, or use two tables",
+                                             r->name, o->name, r->address.table);
+}
+
 void config_validate_vip_link_layer(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++)
@@ -62,5 +78,7 @@ void config_validate_vip_link_layer(struct config_tree *t, const struct config *
                                 continue;
                         validate_broadcast(t, c, r);
                         validate_announcements(t, r);
+                        if (r->address.rule_count > 0 && r->address.table)
+                                validate_table_of_rules(t, c, &c->group[g], r);
                 }
 }

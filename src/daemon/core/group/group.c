@@ -12,6 +12,7 @@
 #include "daemon/core/group/verification.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
+#include "net/address/orphans.h"
 #include "net/address/remove.h"
 #include "state/state_file.h"
 
@@ -707,4 +708,5 @@ void core_remove_leftover_vips(struct core *core)
                                         r->name, strerror(-error));
                 }
         vip_remover_close(&removal);
+        vip_remove_orphaned_routes();
 }

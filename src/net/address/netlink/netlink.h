@@ -54,10 +54,16 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a);
 /* Removes the address from the interface. Returns -EADDRNOTAVAIL if the address does not exist. */
 int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefix, unsigned ifindex);
 
+/* The routing protocol numbers that mark haven's routes and rules. They are unused in Debian's
+ * /etc/iproute2/rt_protos and in the kernel's own list. The rules of the `rule` setting have a number of their
+ * own, so that they can be removed by their table alone. */
+#define PROTOCOL_HAVEN          94
+#define PROTOCOL_HAVEN_SELECTOR 95
+
 struct netlink_route {
         struct route route;
         struct ip source; /* The preferred source, which is an address of this machine. */
-        unsigned ifindex;
+        unsigned ifindex; /* Ignored for a blackhole route. */
         uint32_t table;   /* 0 for the main table. */
         uint32_t valid_s; /* The lifetime in seconds, for IPv6 only; IPv4 routes have none. */
 };
@@ -74,6 +80,12 @@ int netlink_route_flush(struct netlink *n, const struct ip *ip);
 int netlink_rule_add(struct netlink *n, const struct ip *ip, uint32_t table);
 /* Removes the rule. Returns -ENOENT if the rule does not exist. */
 int netlink_rule_remove(struct netlink *n, const struct ip *ip, uint32_t table);
+/* Adds a policy rule that selects `table` for the packets that `rule` matches. Returns -EEXIST if the rule
+ * already exists. */
+int netlink_selector_add(struct netlink *n, sa_family_t family, const struct route_rule *rule,
+                         uint32_t table);
+/* Removes all rules that netlink_selector_add() has added for the table. */
+int netlink_selector_flush(struct netlink *n, sa_family_t family, uint32_t table);
 
 /* Dumps a whole table (RTM_GETLINK or RTM_GETADDR), and calls `on_message` for each message, as mnl_cb_run(3)
  * does. Returns -EAGAIN if the table changed during every attempt. `on_message` has then received the

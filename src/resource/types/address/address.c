@@ -172,10 +172,13 @@ static void on_reachability_changed(void *user, bool cut_off, const char *text)
 
 static struct address_routes routes_from_config(const struct config_resource *c)
 {
-        _Static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX, "all have room there");
+        _Static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX && RULES_MAX <= ADDRESS_RULES_MAX,
+                       "all have room there");
         return (struct address_routes){.route = c->address.route,
                                        .count = c->address.route_count,
-                                       .table = (uint32_t)c->address.table};
+                                       .table = (uint32_t)c->address.table,
+                                       .rule = c->address.rule,
+                                       .rule_count = c->address.rule_count};
 }
 
 /* Default interval for announcing an address that has a virtual MAC address. Outgoing traffic uses the node's
@@ -392,6 +395,8 @@ static int vip_resource_reconfigure(struct resource *r, const struct config_reso
         memcpy(r->config.address.route, config->address.route, sizeof(r->config.address.route));
         r->config.address.route_count = config->address.route_count;
         r->config.address.table = config->address.table;
+        memcpy(r->config.address.rule, config->address.rule, sizeof(r->config.address.rule));
+        r->config.address.rule_count = config->address.rule_count;
         r->config.address.skip_probe = config->address.skip_probe;
         address_set_skip_probe(as_address_resource(r)->address, config->address.skip_probe);
         address_set_options(as_address_resource(r)->address, &options);

@@ -39,6 +39,9 @@ static const struct config_setting settings_table[] = {
         {"address", "table", &value_type_routing_table, .offset = RESOURCE_FIELD(address.table), .min = 1,
          .max = INT_MAX, .default_value = "", .original_default = "",
          .help = "routing table for these routes and for traffic from the address; default: main"},
+        {"address", "rule", &value_type_rules, .is_list = true, .offset = RESOURCE_FIELD(address.rule),
+         .count_offset = RESOURCE_FIELD(address.rule_count), .max = RULES_MAX, .default_value = "",
+         .original_default = "", .help = "policy rules that select the routing table for further traffic"},
 
         {"address", "provider", &value_type_optional_choice, .choices = provider_kind_names,
          .offset = RESOURCE_FIELD(address.provider.type), .default_value = "", .original_default = "",
@@ -136,16 +139,42 @@ static void validate_label_and_routes(struct config_tree *t, const struct config
                                      "address %s: route \"%s\" uses the virtual IP itself as its gateway; "
                                      "specify the address of the router",
                                      text, route);
-                else if (to->via.family && !ip_is_link_local(&to->via) &&
+                else if (to->blackhole && to->destination.family == AF_INET6 &&
+                         ip_is_link_local(&r->address.ip))
+                        config_error(
+                                t, r->place,
+                                "address %s: a link-local address cannot have the route \"%s\"; move the "
+                                "route to a global address of the group",
+                                text, route);
+                else if (to->via.family && !to->onlink && !ip_is_link_local(&to->via) &&
                          r->address.prefix < 8 * ip_size(&r->address.ip) &&
                          !ip_same_network(&to->via, &r->address.ip, r->address.prefix))
                         config_warning(
                                 t, r->place,
                                 "address %s: the gateway of route \"%s\" is outside the subnet of the "
                                 "virtual IP; the route works only if the interface has another address in "
-                                "the gateway's subnet",
+                                "the gateway's subnet, or if you add 'onlink' to the route",
                                 text, route);
         }
+}
+
+static void validate_rules(struct config_tree *t, const struct config_resource *r)
+{
+        char text[IP_TEXT_SIZE], rule[RULE_TEXT_SIZE];
+        sa_family_t family = r->address.ip.family;
+
+        ip_format(&r->address.ip, text);
+        if (r->address.rule_count > 0 && !r->address.table)
+                config_error(t, r->place,
+                             "address %s: the 'rule' setting needs a routing table to select; add, for "
+                             "example, table = 100",
+                             text);
+        for (const struct route_rule *u = r->address.rule; u < r->address.rule + r->address.rule_count; u++)
+                if ((u->from.family && u->from.family != family) || (u->to.family && u->to.family != family))
+                        config_error(t, r->place,
+                                     "address %s: rule \"%s\" has a network that is not %s; use the same IP "
+                                     "version for the rule and the address",
+                                     text, route_rule_format(u, rule), family == AF_INET ? "IPv4" : "IPv6");
 }
 
 static void validate_virtual_ip(struct config_tree *t, const struct config *c,
@@ -160,6 +189,7 @@ static void validate_virtual_ip(struct config_tree *t, const struct config *c,
                               ? NULL
                               : "is link-local and therefore requires an interface; add device = INTERFACE";
         validate_label_and_routes(t, r);
+        validate_rules(t, r);
         if (why)
                 config_error(t, r->place, "address %s %s", text, why);
         else if (r->address.prefix == 0)
