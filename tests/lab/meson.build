@@ -54,6 +54,7 @@ lab_files = [
   'resource/database/database_upgrade', 'resource/database/database_kept_data',
   'resource/database/postgresql_fetch',
   'resource/database/database_guides', 'resource/database/database_frozen', 'resource/database/postgresql_history', 'net/bgp', 'net/serial',
+  'monitor/local_services', 'net/routes', 'tools/router',
   'monitor/udp_kinds', 'cluster/pace', 'cluster/reload', 'resource/resource_safety', 'cluster/shutdown', 'cluster/detach', 'cluster/freeze',
   'net/keep_connections', 'cluster/everywhere_services',
   'cluster/restart_cost', 'resource/nfsv3', 'cluster/not_yet', 'resource/director/realserver', 'resource/director/ready_directors',
