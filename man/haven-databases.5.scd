@@ -248,8 +248,8 @@ or if no replica without a known problem can take over. A replica keeps its sync
 
 A primary whose probes fail is treated in the same way, but only if the replica's probes have succeeded for a further 8 seconds after the
 report. If all servers have the error, the primary keeps serving its existing sessions. If the group returns to a node and the same error
-appears there at once, the next failover waits for 10 minutes. A PostgreSQL server whose shared memory was removed is killed even if no
-replica can take over, because a restart repairs it.
+appears there at once, the next failover waits for 10 minutes. A PostgreSQL server whose shared memory was removed is killed even if it is a
+replica, or no replica can take over, because a restart repairs it.
 
 If a primary hangs while haven is stopping it, haven kills it as soon as *data-server-hung* is reported, provided that a replica can take
 over.

@@ -389,6 +389,20 @@ static bool is_declared_hung(const struct database_resource *c)
         return !epoch_is_none(c->hung_epoch) && epoch_equal(c->hung_epoch, resource_epoch(&c->r));
 }
 
+/* haven-data starts the server again. */
+static void kill_replica_if_it_needs_restart(struct database_resource *c)
+{
+        struct resource *r = &c->r;
+
+        if (r->state != RESOURCE_STOPPED || r->maintenance || !c->cgroup[0] ||
+            !hang_detector_needs_restart(r) || !hang_detector_has_timed_out(&c->hang, r))
+                return;
+        c->hang.stall_time = SPAN_ZERO;
+        resource_report(r, RESOURCE_EV_INFO, "restarting the replica, which cannot serve clients: %s",
+                        hang_detector_probe_error(r));
+        resource_cgroup_kill(c->cgroup);
+}
+
 /* Kills a hung primary, but only if a replica can take over or a restart is known to help. Otherwise the kill would only add crash recovery
  * to the outage. */
 static void check_for_hang(struct database_resource *c)
@@ -398,6 +412,7 @@ static void check_for_hang(struct database_resource *c)
 
         hang_detector_tick(&c->hang, r, c->helper, c->placement.has_alternative);
         c->view.unresponsive = hang_detector_suspects_hang(&c->hang, r);
+        kill_replica_if_it_needs_restart(c);
         if (!c->view.unresponsive || !(c->placement.has_alternative || hang_detector_needs_restart(r)) ||
             r->maintenance || is_declared_hung(c))
                 return;

@@ -218,6 +218,16 @@ def test_a_lone_primary_without_its_shared_memory_is_restarted(request, lab):
         db.wait_primary("alpha")
 
 
+def test_a_replica_without_its_shared_memory_is_restarted(request, lab):
+    db = Database(request, lab, "postgresql", "hang-timeout = %ds" % HANG_TIMEOUT)
+    server = db.server("beta")
+    with db.written():
+        db.c.machine("beta").run("sh", "-c", "rm /dev/shm/PostgreSQL.*")
+        wait_for(lambda: db.server("beta") not in ([], server), 90, "the replica is restarted", 0.1)
+        wait_cleared(db.c, "data-server-refusing")
+        db.c.move_when_fit(GROUP, "beta")
+
+
 def test_a_primary_whose_tablespace_hangs_fails_over(request, lab):
     db = Database(request, lab, "postgresql", "hang-timeout = %ds" % HANG_TIMEOUT)
     location = ENGINES["postgresql"].places["lib"] + "/fast"
