@@ -39,6 +39,8 @@ def is_valid(s):
             (is_strong(s) or not any(w.needs_strong_quorum for w in workloads)) and
             (s["provider"] == "none" or (s["family"] == 4 and is_strong(s) and s["workloads"][0] != "director")) and
             (s["constraint"] == "none" or (len(workloads) > 1 and not (workloads[0].is_replicated and workloads[1].is_replicated))) and
+            (s["provider"] == "none" or not workloads[0].keeps_connections) and
+            (s["constraint"] != "with" or "everywhere" not in s["workloads"][:2]) and
             all(step["group"] < len(workloads) and ACTIONS[step["do"]].applies(s, workloads[step["group"]])
                 for step in s.get("history", []) if "do" in step))
 

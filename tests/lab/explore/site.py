@@ -89,7 +89,7 @@ class Site:
                  workload.resources(),
                  "address %s/%d { %s }" % (workload.address, prefix, self.cloud.settings() if is_in_cloud else "device = front"),
                  workload.check(CHECKS[s["check"]]) if s["check"] in CHECKS else ""]
-        return "group %s {\n%s}\n" % (workload.name, "".join("    %s\n" % line for line in lines if line))
+        return workload.other_groups() + "group %s {\n%s}\n" % (workload.name, "".join("    %s\n" % line for line in lines if line))
 
     def compose(self):
         text = "cluster lab { key = %s  %s }\n%s%s\n%s" % (

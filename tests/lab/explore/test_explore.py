@@ -30,7 +30,7 @@ def test_case(path):
 def test_fixed_seeds(tmp_path):
     """These scenarios are short. Choose others if a change of the generator makes them long."""
     with Search(str(tmp_path), jobs=3) as search:
-        _, failures = search.run(map(scenario.generate, (1355, 3511, 4712)))
+        _, failures = search.run(map(scenario.generate, (2966, 3458, 1776)))
     assert failures == 0, "".join(path.read_text() for path in tmp_path.glob("*.txt"))
 
 

@@ -25,7 +25,7 @@ class Workload:
     port = 80
     loss = None
     is_replicated = needs_strong_quorum = needs_fencing = uses_backend = uses_dependency = holds_lock = is_database = can_break = False
-    may_run_twice = is_volatile = False
+    may_run_twice = is_volatile = keeps_connections = False
     hang_detection = None  # seconds, if haven notices a hang without a check
     start_time = 1
 
@@ -45,6 +45,9 @@ class Workload:
 
     def resources(self):
         raise NotImplementedError
+
+    def other_groups(self):
+        return ""
 
     def check(self, settings):
         return 'check http { url = "http://%s/"  %s }' % (endpoint(self.address, self.port), settings)
@@ -90,6 +93,38 @@ class Process(Workload):
 
     def set_broken(self, server, is_broken):
         os.chmod(server.root + self.path, 0o644 if is_broken else 0o755)
+
+
+class Warm(Process):
+    """Its client leaves the last connection half open, so that a switchover has one to keep."""
+    name, port, keeps_connections = "warm", 7006, True
+
+    def resources(self):
+        return "keep-connections = 10s\n    " + super().resources().replace("}", " warm = yes }")
+
+    def write(self, number):
+        super().write(number)
+        if number % 25 == 1:
+            self.idle = socket.create_connection((self.address, self.port), TIMEOUT)
+            self.idle.sendall(b"GET / HTTP/1.0\r\n\r\n")
+
+
+class Everywhere(Warm):
+    """The program runs on all nodes in a group of its own, and only the address moves."""
+    name, port = "everywhere", 7007
+
+    def other_groups(self):
+        return "group instances {\n    nodes = {%s}\n    everywhere = yes\n    %s\n    %s\n}\n" % (
+            ", ".join(self.site.names), Process.resources(self), self.local_check("") if self.site.s["check"] != "none" else "")
+
+    def resources(self):
+        return "keep-connections = 10s\n    with = instances"
+
+    def local_check(self, settings):
+        return 'check http { url = "http://127.0.0.1:%d/"  %s }' % (self.port, settings)
+
+    def check(self, settings):
+        return self.local_check(settings + "  everywhere = yes")
 
 
 class Service(Process):
@@ -306,4 +341,4 @@ class Redis(Workload):
 
 
 WORKLOADS = {kind.name: kind for kind in
-             (Process, Service, LockingService, Mirror, TwoMirrors, Nginx, Haproxy, Director, PostgreSQL, MariaDB, Redis)}
+             (Process, Warm, Everywhere, Service, LockingService, Mirror, TwoMirrors, Nginx, Haproxy, Director, PostgreSQL, MariaDB, Redis)}
