@@ -3,7 +3,6 @@
 #include "config/schema/schema.h"
 
 #include "base/text.h"
-#include "config/resource/replicas.h"
 
 #define MS     1000LL
 #define SECOND 1000000LL

@@ -236,15 +236,6 @@ static void format_bool(const struct config_setting *w, const struct setting_tar
 
 const struct value_type value_type_bool = {"yes or no", parse_bool, format_bool};
 
-static void format_optional_bool(const struct config_setting *w, const struct setting_target *from,
-                                 struct value_strings *to)
-{
-        if (*SETTING_FIELD(bool, w, from))
-                format_bool(w, from, to);
-}
-
-const struct value_type value_type_optional_bool = {"yes or no", parse_bool, format_optional_bool};
-
 /* Returns the index of `text` among the choices, or -EINVAL with the list of choices in `why`. */
 static int find_choice(const struct config_setting *w, const char *text, char *why, size_t size)
 {
