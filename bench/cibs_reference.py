@@ -12,9 +12,11 @@ from typing import Optional
 
 Instances = dict[str, list[str]]  # primitive: sorted list of "NODE", or "NODE*" for a promoted instance
 Cases = dict[str, Instances]  # failed node, or "" for the healthy cluster
+Failure = tuple[str, tuple[str, ...]]  # a primitive, and the nodes on which it cannot start
 
 CONTAINERS = ("group", "clone", "master", "bundle")
 ROUNDS_MAX = 6
+NOW, NOW_SECONDS = "2026-01-01 12:00:00Z", "1767268800"
 INSTANCES_MAX = 16
 PROMOTION_SCORE = "100"
 HEARTBEAT_PING = "198.18.0.254"  # the ping target in ha.cf
@@ -163,6 +165,27 @@ def instances(status: Optional[ET.Element], failed: str) -> Instances:
     return {name: sorted(nodes) for name, nodes in found.items()}
 
 
+def resource_failures(cib: Cib, healthy: Instances) -> list[Failure]:
+    """Each running primitive fails on its node, and on all nodes. The node of a clone is the promoted or else the first one."""
+    found: list[Failure] = []
+    for name, primitive in cib.primitives.items():
+        nodes = [node for node in healthy.get(name, []) if node.rstrip("*") in cib.members]
+        if nodes and cib.agent(primitive)[0] != "stonith" and not cib.sensor(primitive):
+            first = next((node[:-1] for node in nodes if node.endswith("*")), nodes[0])
+            found += dict.fromkeys([(name, (first,)), (name, tuple(cib.members))])
+    return found
+
+
+def with_failure(healthy: Path, failure: Failure) -> bytes:
+    """The state of the cluster, with the attributes that Pacemaker sets after a failed start."""
+    root, (name, nodes) = ET.parse(healthy).getroot(), failure
+    for number, state in enumerate(s for s in root.iterfind("status/node_state") if s.get("uname") in nodes):
+        pairs = state.findall("transient_attributes/instance_attributes")[0]
+        for prefix, text in (("fail-count", "INFINITY"), ("last-failure", NOW_SECONDS)):
+            ET.SubElement(pairs, "nvpair", id=f"st-{prefix}-{number}", name=f"{prefix}-{name}#start_0", value=text)
+    return bytes(ET.tostring(root))
+
+
 class Simulator:
     def __init__(self, program: str, cache: Path) -> None:
         self.program, self.cache = program, cache
@@ -174,7 +197,7 @@ class Simulator:
         result.unlink(missing_ok=True)
         event = ["--node-fail", failed] if failed else []
         for _ in range(ROUNDS_MAX):
-            done = subprocess.run([self.program, "--simulate", "--output-as=xml", "--set-datetime=2026-01-01 12:00:00Z", "--xml-file",
+            done = subprocess.run([self.program, "--simulate", "--output-as=xml", "--set-datetime=" + NOW, "--xml-file",
                                    str(source), "--save-output", str(result), *event], capture_output=True, check=False,
                                   env={**os.environ, "CIB_shadow_dir": str(result.parent)})
             if b"<revised_cluster_status" not in done.stdout or not result.exists():
@@ -199,3 +222,20 @@ class Simulator:
                 later.rename(cached)
         result: Cases = json.loads(cached.read_text(encoding="utf-8"))
         return result
+
+    def failures(self, cib: Cib) -> dict[Failure, Instances]:
+        """The placement after each of resource_failures()."""
+        text, failures = ET.tostring(cold_start(cib)), resource_failures(cib, self.cases(cib)[""])
+        cached = self.cache / hashlib.sha256(f"{self.version} {failures}".encode() + text).hexdigest()
+        if not cached.exists():
+            with tempfile.TemporaryDirectory(dir=self.cache) as directory:
+                start, healthy, later = (Path(directory, name) for name in ("start", "healthy", "later"))
+                start.write_bytes(text)
+                self.settle(start, healthy, "")
+                found = []
+                for failure in failures:
+                    start.write_bytes(with_failure(healthy, failure))
+                    found.append(self.settle(start, later, ""))
+                later.write_text(json.dumps(found), encoding="utf-8")
+                later.rename(cached)
+        return dict(zip(failures, json.loads(cached.read_text(encoding="utf-8"))))

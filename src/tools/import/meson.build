@@ -5,7 +5,7 @@ import_lib = static_library(
   'import', 'arena.c', 'directive.c', 'import.c', 'input_file.c', 'ldirectord.c', 'local_machine.c', 'output.c', 'heartbeat/haresources.c',
   'heartbeat/heartbeat.c', 'heartbeat/links.c', 'keepalived/fatal_errors.c', 'keepalived/gratuitous_arp.c', 'keepalived/health_checks.c',
   'keepalived/keepalived.c', 'keepalived/normalize.c', 'keepalived/notify.c', 'keepalived/parser.c', 'keepalived/script_command.c',
-  'keepalived/track.c', 'keepalived/virtual_server.c', 'keepalived/vrrp.c',
+  'keepalived/priority.c', 'keepalived/track.c', 'keepalived/virtual_server.c', 'keepalived/vrrp.c',
   'mon/alerts.c', 'mon/mon.c', 'mon/monitors.c', 'mon/parser.c', 'mon/period.c',
   'pacemaker/audit.c', 'pacemaker/audit_constraints.c', 'pacemaker/audit_fencing.c', 'pacemaker/constraints.c',
   'pacemaker/corosync_parser.c', 'pacemaker/crm_parser.c', 'pacemaker/drbd.c', 'pacemaker/element.c', 'pacemaker/expand.c',

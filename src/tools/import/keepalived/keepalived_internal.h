@@ -38,6 +38,9 @@ struct ka_group {
         /* For each node, the sum of the positive weights of its tracked scripts, processes and interfaces.
          * keepalived adds these to the VRRP priority while the tests succeed. */
         int positive_weight_sum[KA_NODES_MAX];
+        /* for each node, the sum of the absolute weights that do not move the group as checks without a penalty */
+        int penalized_weight_sum[KA_NODES_MAX];
+        bool preempts[KA_NODES_MAX]; /* the node takes the virtual IPs from a master with a lower priority */
         /* True if a tracked script, process or interface has a `weight`, and so changes the VRRP priority.
          * `weight_location` is the input line of the first such entry. */
         bool has_weights;
@@ -96,6 +99,11 @@ void ka_convert_notify_hook(struct keepalived_importer *k, int node, const struc
 /* Copies the VRRP instance's settings for periodic gratuitous ARP to the generated `address` section. */
 void ka_convert_garp_refresh(struct keepalived_importer *k, const struct ka_instance *i,
                              struct import_item *address);
+
+/* Returns the `penalty` for the tracked item `name`, whose failure lowers the node's priority in the group by
+ * `weight`. Returns 0 if the check must have no penalty, and -1 if it must be left out. */
+int ka_convert_weight(struct keepalived_importer *k, struct ka_group *g, int node, int weight,
+                      const char *name, struct input_location at);
 
 /* Removes the lines that keepalived ignores, and joins repeated blocks. */
 void ka_normalize_config(struct import *im, struct directive *in);

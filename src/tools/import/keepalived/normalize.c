@@ -228,6 +228,18 @@ static void drop_invalid_digest(struct import *im, struct directive *d)
         mark_ignored(d);
 }
 
+static void drop_misplaced_retry(struct import *im, struct directive *d)
+{
+        if (strcmp(directive_word(d, 0), "nb_get_retry") != 0 ||
+            text_list_contains("HTTP_GET,SSL_GET", directive_word(d->parent, 0)))
+                return;
+        import_add_remark(
+                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                "nb_get_retry: keepalived ignores this keyword outside HTTP_GET and SSL_GET, and so does the new "
+                "configuration; to allow more retries, increase 'fall' in the check");
+        mark_ignored(d);
+}
+
 static void drop_empty_script(struct import *im, struct directive *d)
 {
         const char *keyword = strcmp(directive_word(d, 0), "MISC_CHECK") == 0 ? "misc_path" : "script";
@@ -259,6 +271,7 @@ void ka_normalize_config(struct import *im, struct directive *in)
                         drop_unquoted_arguments(im, d);
                         drop_invalid_number(im, d);
                         drop_invalid_digest(im, d);
+                        drop_misplaced_retry(im, d);
                         drop_empty_script(im, d);
                 }
                 drop_duplicate_directives(im, in);

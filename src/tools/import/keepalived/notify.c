@@ -1,5 +1,4 @@
-/* Imports keepalived's notify scripts, virtual routes and rules, and the nodes' priorities. Called from
- * keepalived.c. */
+/* Imports keepalived's notify scripts, virtual routes and rules. Called from keepalived.c. */
 #include "tools/import/keepalived/keepalived_internal.h"
 
 #include "base/text.h"
@@ -322,23 +321,4 @@ void ka_convert_routes_and_notify(struct keepalived_importer *k)
                 convert_routes(k, i);
         for (struct ka_group *g = k->group; g; g = g->next)
                 convert_notify_scripts(k, g);
-}
-
-void ka_convert_priorities(struct keepalived_importer *k)
-{
-        for (const struct ka_group *g = k->group; g; g = g->next) {
-                const struct import_item *failback = g->item ? import_find_item(g->item, "failback") : NULL;
-                if (g->has_weights && failback && strcmp(failback->value->text, "manual") == 0)
-                        import_add_remark(
-                                k->im, REMARK_CHANGED, g->weight_location, g->item,
-                                "nopreempt with weight: as in keepalived, a failing track script with a weight "
-                                "causes no failover while the master is running; to fail over in that case, set "
-                                "'failback = auto' in the group, which also enables preemption");
-                for (int at = 0; g->needs_preference && at < g->node_count; at++) {
-                        int n = g->order[at];
-                        import_append_value(k->im, g->item, "preference",
-                                            arena_format(&k->im->arena, "%d",
-                                                         g->priority[n] + g->positive_weight_sum[n]));
-                }
-        }
 }

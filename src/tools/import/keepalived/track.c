@@ -15,7 +15,11 @@ struct tracked_item {
         /* per node: the vrrp_script or vrrp_track_process block, or the entry in track_interface */
         struct directive *definition[KA_NODES_MAX];
         bool is_tracked[KA_NODES_MAX];
-        /* per node: the number of groups that track this script, process or interface */
+        /* per node: the groups that track this script, process or interface, and their number */
+        struct tracking_group {
+                struct ka_group *group;
+                struct tracking_group *next;
+        } * groups[KA_NODES_MAX];
         int group_count[KA_NODES_MAX];
         /* per node: how much a failure lowers the node's priority; 0 means that a failure bars the node from
          * running groups */
@@ -261,6 +265,9 @@ static void add_track_entry(struct track_context *t, struct ka_group *g, int nod
         arena_map_put(&t->by_name, key, what);
         what->convert = track_types[e->type].draft;
         what->definition[node] = e->definition;
+        struct tracking_group *tracking = arena_alloc(&im->arena, sizeof(*tracking));
+        *tracking = (struct tracking_group){g, what->groups[node]};
+        what->groups[node] = tracking;
         what->group_count[node]++;
         what->is_tracked[node] = true;
         record_track_weight(what, g, node, e->weight, e->line->location);
@@ -312,6 +319,37 @@ static bool apply_track_weight_rules(struct keepalived_importer *k, const struct
         return true;
 }
 
+/* Returns whether keepalived accepts the entry of the block `in`, and reports the entry if not. */
+static bool is_entry_accepted(struct import *im, const struct directive *in, const struct track_entry *e)
+{
+        const char *track = track_types[e->type].track, *define = track_types[e->type].define,
+                   *name = directive_word(e->line, 0);
+        const struct directive *later = define ? e->definition : in;
+
+        while (later && later != in)
+                later = later->next;
+        if (!e->definition)
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        "%s: no %s named %.100s is defined, so keepalived ignores this entry and it is not imported",
+                        track, define, name);
+        else if (!later)
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        "%s: keepalived ignores this entry, because %s %.100s is defined after it; to import the check, "
+                        "move the definition up and repeat the import",
+                        track, define, name);
+        else if (e->line->count == 2 || (e->line->count > 2 && strcmp(e->line->word[1], "weight") != 0))
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        "%s: keepalived ignores this entry, because only 'weight NUMBER' may follow %.100s; to import the "
+                        "check, correct the line and repeat the import",
+                        track, name);
+        else
+                return true;
+        return false;
+}
+
 /* Collects the track_script, track_process and track_interface entries of the VRRP instance `i` in one node's
  * file. If `i` is NULL, collects those of the sync group `g`. */
 static void collect_track_entries(struct track_context *t, struct ka_group *g, const struct ka_instance *i,
@@ -331,13 +369,8 @@ static void collect_track_entries(struct track_context *t, struct ka_group *g, c
                                 /* keepalived ignores an entry for the instance's own interface, which it
                                  * always tracks; see track_instance_interface(). */
                                 continue;
-                        if (!e.definition) {
-                                import_add_remark(
-                                        t->importer->im, REMARK_NOT_IMPORTED, line->location, NULL,
-                                        "%s: no %s named %.100s is defined, so keepalived ignores this entry and it is not imported",
-                                        track_types[kind].track, define, name);
+                        if (!is_entry_accepted(t->importer->im, in, &e))
                                 continue;
-                        }
                         e.weight = get_track_weight(line, define ? e.definition : NULL);
                         if (apply_track_weight_rules(t->importer, i, node, &e))
                                 add_track_entry(t, g, node, &e);
@@ -374,6 +407,23 @@ static void track_instance_interface(struct track_context *t, const struct ka_in
         add_track_entry(t, i->group, node, &(struct track_entry){TRACK_INTERFACE, line, line, 0});
 }
 
+/* Returns the item's penalty on the node, as ka_convert_weight() does. If the groups need different values, the
+ * one with the strongest effect applies. */
+static int choose_penalty(struct keepalived_importer *k, const struct tracked_item *what, int node)
+{
+        int strongest = -1;
+
+        if (!what->penalty[node])
+                return 0;
+        for (const struct tracking_group *t = what->groups[node]; t; t = t->next) {
+                int penalty = ka_convert_weight(k, t->group, node, what->penalty[node], what->name,
+                                                what->definition[node]->location);
+                if (strongest != 0 && (penalty == 0 || penalty > strongest))
+                        strongest = penalty;
+        }
+        return strongest;
+}
+
 /* Adds a script, process or interface that keepalived tracks as a health check in the node sections, rather
  * than in a group. As in keepalived, such a check runs on every node all the time, so the group can return to
  * a node when the check recovers there. The drawback is that a node's check affects all groups on that
@@ -383,6 +433,11 @@ static void add_node_checks(struct keepalived_importer *k, struct tracked_item *
         for (int n = 0; n < k->node_count; n++) {
                 if (!what->is_tracked[n])
                         continue;
+                int penalty = choose_penalty(k, what, n);
+                if (penalty < 0) {
+                        directive_mark_all_used(what->definition[n]);
+                        continue;
+                }
                 if (++k->check_count[n] > CHECKS_MAX) {
                         import_add_remark(
                                 k->im, REMARK_UNSAFE, what->definition[n]->location, NULL,
@@ -391,8 +446,8 @@ static void add_node_checks(struct keepalived_importer *k, struct tracked_item *
                         continue;
                 }
                 what->convert(k, n, what->definition[n]);
-                if (what->penalty[n])
-                        import_set_value(k->im, k->node[n].item->last, "penalty", "%d", what->penalty[n]);
+                if (penalty)
+                        import_set_value(k->im, k->node[n].item->last, "penalty", "%d", penalty);
                 if (what->group_count[n] < k->group_count[n])
                         import_add_remark(
                                 k->im, REMARK_CHANGED, what->definition[n]->location, NULL,

@@ -229,10 +229,11 @@ static void convert_failback(struct keepalived_importer *k, const struct ka_inst
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = find_nopreempt(k, i, n);
                 directive_lookup(i->block[n], "preempt_delay");
+                i->group->preempts[n] = !d;
                 if (d && n != best && !find_nopreempt(k, i, best))
                         import_add_remark(
                                 k->im, REMARK_NOT_IMPORTED, d->location, NULL,
-                                "nopreempt on node %s has no effect, because node %s has a higher priority and no nopreempt; "
+                                "nopreempt on node %s is not imported, because node %s has a higher priority and no nopreempt; "
                                 "the node with the higher priority takes the virtual IP back when it recovers",
                                 k->node[n].name, k->node[best].name);
         }

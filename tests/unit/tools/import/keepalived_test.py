@@ -226,3 +226,58 @@ def test_an_external_check_of_ldirectord_runs_as_root(run):
     done = run("ldirectord", "old", old="virtual=192.0.2.100:80\n\treal=192.0.2.31:80 gate\n\tchecktype=external\n"
                                         "\tcheckcommand=/bin/true\n\tprotocol=tcp\n")
     assert "user = root" in done.stdout, done.stdout + done.stderr
+
+
+def checks_by_node(text):
+    """The penalty of each check of the nodes a and b, or 0 for a check without one."""
+    nodes = re.search(r"node a (.*) node b (.*?) group ", text).groups()
+    return [[int((re.findall(r"penalty = (\d+)", check) or [0])[0]) for check in re.findall(r"check \w+ \{[^}]*", node)] for node in nodes]
+
+
+@pytest.mark.parametrize("weight, body, penalties, manual, reported", [
+    (-20, "@a nopreempt", [[0], [20]], True, "node b, where nopreempt does not apply, takes over"),
+    (20, "@a nopreempt", [[0], [20]], True, "takes over"),
+    (-20, "nopreempt\n@b state MASTER", [[0], [20]], True, "takes over"),
+    (-10, "@a nopreempt", [[10], [10]], True, "causes no failover from node a"),
+    (-20, "nopreempt", [[20], [20]], True, "causes no failover from node a"),
+    (-20, "@b nopreempt", [[20], [20]], False, "but haven moves the group"),
+    (-20, "", [[20], [20]], False, ""),
+])
+def test_nopreempt_is_a_setting_of_each_node(pair, weight, body, penalties, manual, reported):
+    text, report = pair(script("script /bin/probe", "weight %d" % weight), "@a priority 100\n@b priority 90\n%s\n%s" % (body, TRACK))
+    assert (checks_by_node(text), "failback = manual" in text) == (penalties, manual), text
+    assert reported in report if reported else "nopreempt" not in report, report
+
+
+def test_weights_that_only_together_beat_nopreempt_are_reported(pair):
+    head = script("script /bin/probe", "weight -6") + script("script /bin/other", "weight -6").replace(" s ", " t ")
+    report = pair(head, "@a priority 100\n@a nopreempt\n@b priority 90\ntrack_script {\n s\n t\n}")[1]
+    assert "node b takes over if several tracked items fail on a" in report
+
+
+@pytest.mark.parametrize("a, b, preference, penalties", [
+    (255, 252, "{255, 254}", [[], [2]]), (251, 248, "{254, 253}", [[3], [5]]), (254, 200, "{254, 205}", [[], [5]])])
+def test_a_weight_raises_a_priority_to_at_most_254(pair, a, b, preference, penalties):
+    text, _ = pair(script("script /bin/probe", "weight 5"), "@a priority %d\n@b priority %d\n%s" % (a, b, TRACK))
+    assert "preference = " + preference in text and checks_by_node(text) == penalties, text
+
+
+@pytest.mark.parametrize("definition, track", [(script("script /bin/probe"), TRACK),
+                                               ("vrrp_track_process s {\n process probe\n}\n", "track_process {\n s\n}")])
+@pytest.mark.parametrize("user", [INSTANCE, INSTANCE % "" + "vrrp_sync_group g {\n group { web }\n%s\n}\n"], ids=["instance", "group"])
+def test_an_item_that_is_defined_after_its_use_is_not_tracked(run, user, definition, track):
+    done = run("keepalived", "a=one", one=user % track + definition)
+    assert "probe" not in done.stdout and "is defined after it" in done.stderr, done.stdout + done.stderr
+    assert "probe" in run("keepalived", "a=one", one=definition + user % track).stdout
+
+
+@pytest.mark.parametrize("entry", ["s weight", "s t", "s interval 2"])
+def test_a_track_entry_with_an_unknown_option_is_not_tracked(pair, entry):
+    text, report = pair(script("script /bin/probe"), "track_script {\n %s\n}" % entry)
+    assert "probe" not in text and "only 'weight NUMBER'" in report
+
+
+@pytest.mark.parametrize("checker, fall", [("TCP_CHECK {", 2), ("SMTP_CHECK {", 2), ("TCP_CHECK {\n retry 4", 5),
+                                           ("HTTP_GET {\n url {\n path /\n }", 4)])
+def test_nb_get_retry_counts_only_in_an_http_check(pair, checker, fall):
+    assert "fall = %d " % fall in pair(SERVER % ("", checker + "\n nb_get_retry 3\n }"))[0]
