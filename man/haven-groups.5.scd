@@ -150,6 +150,10 @@ and stop in reverse order.
 	as A fails or restarts, and starts again after A. B is not stopped in maintenance mode, or merely because its node has lost contact with
 	A's. If A has *everywhere = yes*, it must run on all of B's nodes, and B follows the local instance. Default: none.
 
+*stop-with* = _LIST_
+	Groups whose *haven stop* also stops this group, until their *haven start*. Unlike *after*, which has the same effect, the setting does
+	not order starts and stops. Use it for a virtual IP that is useless without a service, but must not wait for it. Default: none.
+
 *everywhere* = *yes*|*no*
 	With *yes*, the group runs on all of its nodes that are not in standby, even without a quorum. It cannot contain a virtual IP, other
 	than an *anycast* address, or any other exclusive resource. To keep a service ready on the standby nodes, put it in such a group, and

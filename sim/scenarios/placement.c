@@ -25,6 +25,20 @@ static void test_start_during_slow_stop(struct scenario_context *s)
                 scenario_expect_holder(s, g, 2);
 }
 
+static void test_stop_with(struct scenario_context *s)
+{
+        for (uint8_t g = 0; g < 2; g++) {
+                scenario_issue_command(s, COMMAND_STOP, g, NODE_NONE, SPAN_ZERO);
+                scenario_run_for(s, span_s(1));
+                scenario_expect_holder(s, 0, g == 0 ? NODE_NONE : 0);
+                scenario_expect_holder(s, 1, NODE_NONE);
+                scenario_issue_command(s, COMMAND_START, g, NODE_NONE, SPAN_ZERO);
+                scenario_run_for(s, span_s(1));
+                scenario_expect_holder(s, 0, 0);
+                scenario_expect_holder(s, 1, 0);
+        }
+}
+
 /* Runs for `length`, and returns for how much of that time group0 and group1 were not on the same node. */
 static span measure_time_on_different_nodes(struct scenario_context *s, span length)
 {
@@ -395,6 +409,10 @@ const struct scenario scenarios_placement[] = {
          "a group that is started during a slow stop runs again and can still be moved",
          {.nodes = 3},
          test_start_during_slow_stop},
+        {"stop-with",
+         "a group stops and starts with the group in its 'stop-with', but not the reverse",
+         {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_STOP},
+         test_stop_with},
         {"unit-waits-for-its-slowest",
          "colocated groups move only when all of them are ready to move",
          {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_CAPACITY},

@@ -81,6 +81,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         if (c->constraints & CONSTRAINT_AFTER && g == 1)
                 group->after = 1;
         group->restart_with = c->constraints & CONSTRAINT_RESTART ? group->after : 0;
+        group->stop_with = c->constraints & CONSTRAINT_STOP && g == 1 ? 1 : 0;
         group->instances = group->everywhere ? c->instances : 0;
         group->initial = g == 2 ? c->initial : CLUSTER_INITIAL_STARTED;
         group->on_failure = g == 0 ? c->on_failure : CLUSTER_ON_FAILURE_MOVE;

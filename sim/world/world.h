@@ -112,6 +112,7 @@ struct world_config {
 #define CONSTRAINT_AFTER     4U  /* group1 starts after group0 */
 #define CONSTRAINT_CAPACITY  8U  /* each node has the capacity for two groups */
 #define CONSTRAINT_RESTART   16U /* with CONSTRAINT_AFTER: group1 restarts with group0 */
+#define CONSTRAINT_STOP      32U /* group1 is stopped while an operator has stopped group0 */
 
 enum violation {
         VIOLATION_TWO_OWNERS,    /* invariant I1: two nodes hold one group */

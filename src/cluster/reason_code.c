@@ -395,7 +395,7 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @group: The group was stopped with `haven stop`, or has `initial-state = stopped`.
          * Remedy: Run `haven start`. */
         [CODE_STOPPED_BY_OPERATOR] = "stopped-by-operator",
-        /* Manual: @group: A group named in this group's `after` setting was stopped with `haven stop`.
+        /* Manual: @group: A group named in this group's `after` or `stop-with` setting was stopped with `haven stop`.
          * Remedy: Run `haven start` for the stopped group. */
         [CODE_DEPENDENCY_STOPPED] = "dependency-stopped",
         /* Manual: @group: The group is in maintenance, and haven has not assigned it to a node. Remedy:

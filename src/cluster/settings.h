@@ -108,6 +108,8 @@ struct cluster_group {
         /* A subset of `after`. This group is restarted when one of these groups restarts or moves
          * (groups/restart_with.c). */
         uint64_t restart_with;
+        uint64_t
+                stop_with; /* like the groups in `after`, these stop this group when an operator stops them */
 };
 
 enum cluster_arbiter_type { CLUSTER_ARBITER_ABSENT, CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG };

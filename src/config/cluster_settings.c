@@ -159,6 +159,7 @@ void config_to_cluster_settings(const struct config *c, struct cluster_settings 
         for (uint8_t i = 0; i < s->group_count; i++) {
                 s->group[i].after = group_names_to_mask(c, c->group[i].after);
                 s->group[i].restart_with = group_names_to_mask(c, c->group[i].restart_with);
+                s->group[i].stop_with = group_names_to_mask(c, c->group[i].stop_with);
                 add_symmetric_constraints(s, i, group_names_to_mask(c, c->group[i].with),
                                           group_names_to_mask(c, c->group[i].apart));
         }

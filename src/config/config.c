@@ -290,6 +290,7 @@ void config_free(struct config *c)
                 argv_free(group->apart);
                 argv_free(group->after);
                 argv_free(group->restart_with);
+                argv_free(group->stop_with);
                 argv_free(group->require);
                 argv_free(group->prefer);
         }

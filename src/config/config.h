@@ -185,6 +185,7 @@ struct config_group {
         char **apart;        /* Never shares a node with these groups. */
         char **after;        /* Starts after these groups, and stops before them. */
         char **restart_with; /* Restarts when these groups restart or move; they are also in `after`. */
+        char **stop_with;    /* Stays stopped while an operator has stopped one of these groups. */
         /* A database group, or "". This group runs on a node that has a readable replica of that database. */
         char reads[NAME_SIZE];
         span lag;      /* Maximum lag of the replica used for `reads`. */

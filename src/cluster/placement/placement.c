@@ -178,7 +178,9 @@ uint64_t placement_stopped_groups(const struct cluster_settings *settings, const
         while (stopped != earlier) {
                 earlier = stopped;
                 for (uint8_t g = 0; g < settings->group_count; g++)
-                        stopped |= settings->group[g].after & earlier ? BIT(g) : 0;
+                        stopped |= (settings->group[g].after | settings->group[g].stop_with) & earlier
+                                           ? BIT(g)
+                                           : 0;
         }
         return stopped;
 }

@@ -215,8 +215,8 @@ enum link_state cluster_link_state(const struct cluster *c, uint8_t node, uint8_
 /* Returns the name of a dependency of the group that is stopped because of an operator's command, or "". */
 static const char *stopped_dependency_name(const struct cluster *c, uint8_t g)
 {
-        uint64_t stopped =
-                placement_stopped_groups(c->settings, &c->state.document) & c->settings->group[g].after;
+        uint64_t stopped = placement_stopped_groups(c->settings, &c->state.document) &
+                           (c->settings->group[g].after | c->settings->group[g].stop_with);
 
         return stopped ? c->settings->group[__builtin_ctzll(stopped)].name : "";
 }

@@ -281,6 +281,7 @@ void config_validate_constraints(struct config_tree *t, const struct config *c)
                         const struct config_group *group = &c->group[g];
                         config_validate_group_names(t, c, group, "with", group->with);
                         config_validate_group_names(t, c, group, "apart", group->apart);
+                        config_validate_group_names(t, c, group, "stop-with", group->stop_with);
                         validate_start_order_names(t, c, group);
                         validate_colocation(t, c, s, g);
                         validate_anti_colocation(t, c, s, g);

@@ -354,7 +354,8 @@ static int find_dependent_in_maintenance(const struct core *core, int group)
         while (stopping != before) {
                 before = stopping;
                 for (uint8_t g = 0; g < s->group_count; g++)
-                        stopping |= (uint64_t)((s->group[g].after & before) != 0) << g;
+                        stopping |= (uint64_t)(((s->group[g].after | s->group[g].stop_with) & before) != 0)
+                                    << g;
         }
         for (uint64_t left = stopping & maintenance_suspended_groups(s, d); left; left &= left - 1)
                 if (!maintenance_was_never_managed(&s->group[__builtin_ctzll(left)], d))
