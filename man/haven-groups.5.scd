@@ -174,7 +174,10 @@ and stop in reverse order.
 	arguments are appended: INSTANCE, the group, the state, and the node's *preference*. The state is MASTER, BACKUP, FAULT (not eligible)
 	or STOP (havend is shutting down). The last call always has the current state, and a state can be repeated. In particular, the active
 	node repeats MASTER when another node returns or stops the group, so that the script can undo the other's changes after a split brain.
-	Default: none.
+
+	A node runs one call at a time for each group, for as long as the call needs. haven kills a call only if it has run for a minute and
+	the state has changed, because the next call must not wait for ever. The problems *notify-slow* and *notify-failed* report a call that
+	runs for more than a minute, fails or is killed. Default: none.
 
 *reads* = _NAME_
 	Another group, which contains a database (*haven-databases*(5)). This group runs on a node with a readable replica of that database, or

@@ -61,7 +61,7 @@ lab_files = [
   'net/ready_addresses', 'resource/ready_programs', 'monitor/check_users', 'resource/vanished', 'tools/journal', 'monitor/problems',
   'cluster/containers', 'cluster/crashes', 'tools/jobs', 'tools/secrets', 'cluster/waiting', 'tools/apply_outcomes', 'tools/web_access',
   'tools/web_operations', 'net/ready_links', 'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout',
-  'resource/database/postgresql_slots', 'cluster/recovery',
+  'resource/database/postgresql_slots', 'cluster/recovery', 'cluster/notify',
   'resource/independent', 'tools/import_members', 'resource/mirror/mirror_quarantine',
   'monitor/standby_faults', 'monitor/standby_drift',
   'tools/apply_mistakes', 'tools/edit', 'cluster/planned', 'cluster/growth', 'resource/database/planned_switchover', 'resource/director/planned_servers',

@@ -3,12 +3,15 @@
  *
  * Starting and stopping a group never waits for the program. At most one call runs at a time for each group,
  * and the last call always reports the current role. A role that begins and ends while a call is running is
- * not reported. */
+ * not reported. A call has no time limit as long as its role is the current one, because the program may be
+ * promoting a database. */
 #include "daemon/core/core.h"
 
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/log.h"
+#include "base/text.h"
+#include "daemon/core/problems/problems.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -16,13 +19,33 @@
 #include <string.h>
 
 #define NOTIFY_ARGUMENTS_MAX 64
-#define NOTIFY_TIMEOUT_MS    60000 /* the program is killed after this time */
-#define SHUTDOWN_TIMEOUT_MS  5000  /* how long a shutdown waits for the last `notify` programs */
+#define SHUTDOWN_TIMEOUT_MS  5000 /* how long a shutdown waits for the last `notify` programs */
+
+/* A call that runs for longer is reported, and is killed if it keeps the next role from being reported. */
+#define SLOW_CALL_TIME span_s(60)
+/* Nothing repeats a failed call, so haven cannot see that the program has been repaired. */
+#define FAILURE_LISTED_TIME span_s(3600)
 
 /* Delay before the `notify` program is called again with the role MASTER after a split brain. When a split
  * brain ends, both nodes still run the group for a moment. The delay ensures that only the node that keeps
  * the group repeats the call. */
 #define MASTER_RENOTIFY_DELAY span_s(1)
+
+/* Manual: A group's `notify` program has failed or was killed on a node. The problem ends after an hour, or when a call with the same state succeeds. */
+static const struct problem_type notify_failed = {
+        .code = "notify-failed",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "read the program's output in havend's log on that node, and complete its work by hand; haven does not repeat the call",
+};
+
+/* Manual: A group's `notify` program has been running on a node for more than a minute. */
+static const struct problem_type notify_slow = {
+        .code = "notify-slow",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "wait for the program, or end it if it hangs; haven kills it when the group's state on that node changes",
+};
 
 enum notify_role {
         NOTIFY_ROLE_NONE,
@@ -41,6 +64,11 @@ struct notify_state {
         instant repeat_at;
         struct child *child; /* the running program, or NULL */
         instant since;
+        bool killed; /* haven has killed `child` */
+        /* the last failed call; NOTIFY_ROLE_NONE if there is none */
+        enum notify_role failed_role;
+        instant failed_at;
+        char failure[2 * CHILD_STATUS_TEXT_SIZE];
 };
 
 struct notifier {
@@ -142,16 +170,38 @@ static int spawn_notify_program(struct core *core, int group, struct notify_stat
         return child_start(&setup, &n->child);
 }
 
+/* `status` is an exit status, or a negative errno. */
+static void record_result(struct notify_state *n, int status)
+{
+        const char *group = group_name_by_id(n->core, n->group);
+        char text[CHILD_STATUS_TEXT_SIZE];
+
+        if (!status && n->failed_role == n->reported_role)
+                n->failed_role = NOTIFY_ROLE_NONE;
+        if (!status || !group)
+                return;
+        n->failed_role = n->reported_role;
+        n->failed_at = instant_now();
+        text_copy(n->failure, sizeof(n->failure),
+                  n->killed ? "haven killed it, because it had run for a minute and the state had changed"
+                            : child_status_format(status, text));
+        log_error("group %s: notify program failed: %s", group, n->failure);
+}
+
+static bool is_slow(const struct notify_state *n)
+{
+        return n->child && instant_reached(instant_now(), instant_add(n->since, SLOW_CALL_TIME));
+}
+
 static void run_notify_program_for_role(struct core *core, int group, struct notify_state *n,
                                         enum notify_role part)
 {
         n->reported_role = part;
-        n->repeat = false;
+        n->repeat = n->killed = false;
         n->since = instant_now();
         int error = spawn_notify_program(core, group, n);
         if (error)
-                log_error("group %s: cannot run notify program %s: %s", core->config->group[group].name,
-                          core->config->group[group].notify[0], strerror(-error));
+                record_result(n, error);
 }
 
 static void notify_if_role_changed(struct core *core, int group)
@@ -159,15 +209,15 @@ static void notify_if_role_changed(struct core *core, int group)
         const struct config_group *g = &core->config->group[group];
         struct notify_state *n = get_notify_state(core, g->id);
 
-        if (n && n->child && span_between(n->since, instant_now()).us > NOTIFY_TIMEOUT_MS * 1000LL) {
-                log_error("group %s: notify program %s has run for a minute; terminating it", g->name,
-                          g->notify[0]);
-                child_signal(n->child, SIGKILL);
-                n->since = instant_now();
-        }
-        if (!n || n->child)
+        if (!n)
                 return;
         enum notify_role part = get_current_role(core, group, n->reported_role);
+        if (part != n->reported_role && is_slow(n) && !n->killed) {
+                child_signal(n->child, SIGKILL);
+                n->killed = true;
+        }
+        if (n->child)
+                return;
         bool repeats = n->repeat && instant_reached(instant_now(), n->repeat_at) &&
                        get_ownership_state(core, g->id) == OWNERSHIP_STARTED;
         if (part != n->reported_role || repeats)
@@ -218,12 +268,9 @@ static void on_program_exit(void *user, int status)
 {
         struct notify_state *n = user;
         struct core *core = n->core;
-        char text[CHILD_STATUS_TEXT_SIZE];
 
         n->child = NULL;
-        if (status && group_name_by_id(core, n->group))
-                log_error("group %s: notify program failed: %s", group_name_by_id(core, n->group),
-                          child_status_format(status, text));
+        record_result(n, status);
         core_notify_update(core);
         if (core->notifier->on_finished && !is_any_program_running(core))
                 finish_shutdown(core);
@@ -244,4 +291,28 @@ bool core_notify_shutdown(struct core *core, void (*left)(struct core *core))
         core->notifier->shutdown_timer.data = core;
         uv_timer_start(&core->notifier->shutdown_timer, on_shutdown_timeout, SHUTDOWN_TIMEOUT_MS, 0);
         return true;
+}
+
+void core_raise_notify_problems(const struct core *core, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++) {
+                const struct notify_state *n = &core->notifier->group[i];
+                about.group = n->group ? group_name_by_id(core, n->group) : NULL;
+                if (!about.group)
+                        continue;
+                text_format(object, sizeof(object), "group %s", about.group);
+                if (is_slow(n))
+                        problem_raise(
+                                &about, &notify_slow,
+                                "the notify program of %s has been running for more than a minute with the state %s",
+                                about.group, role_names[n->reported_role]);
+                if (n->failed_role && instant_before(to->now, instant_add(n->failed_at, FAILURE_LISTED_TIME)))
+                        problem_raise(&about, &notify_failed,
+                                      "the notify program of %s failed with the state %s: %s", about.group,
+                                      role_names[n->failed_role], n->failure);
+        }
 }

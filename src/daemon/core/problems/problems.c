@@ -124,6 +124,7 @@ static void run_problem_checks(struct core *core, const struct problem_sink *to)
 {
         core_raise_node_problems(core, to);
         core_raise_group_problems(core, to);
+        core_raise_notify_problems(core, to);
         core_raise_failover_risk_problems(core, to);
         core_freezing_raise_problems(core, to);
         core_raise_address_problems(core, to);

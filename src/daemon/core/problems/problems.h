@@ -40,6 +40,7 @@ void core_raise_web_problems(struct core *core, const struct problem_sink *to);
 void core_raise_node_problems(const struct core *core, const struct problem_sink *to);
 void core_raise_address_problems(struct core *core, const struct problem_sink *to);
 void core_raise_group_problems(struct core *core, const struct problem_sink *to);
+void core_raise_notify_problems(const struct core *core, const struct problem_sink *to);
 void core_raise_failover_risk_problems(const struct core *core, const struct problem_sink *to);
 void core_raise_fencing_problems(struct core *core, const struct problem_sink *to);
 void core_raise_arbiter_problems(struct core *core, const struct problem_sink *to);

@@ -263,6 +263,8 @@ static void add_notify_resource(struct keepalived_importer *k, const struct ka_g
 
         import_set_value(im, script, "command", "/bin/sh -c %s %s", import_shell_quote(im, text), title);
         import_set_value(im, script, "style", "heartbeat");
+        /* keepalived has no limit. A stop keeps the default, because a failover waits for it. */
+        import_set_value(im, script, "start-timeout", "1h");
         import_add_remark(
                 im, REMARK_CHANGED, notify->location, script,
                 "this vrrp_instance has no virtual IP, so its notify scripts became a 'script' resource, "

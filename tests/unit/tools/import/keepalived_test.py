@@ -281,3 +281,8 @@ def test_a_track_entry_with_an_unknown_option_is_not_tracked(pair, entry):
                                            ("HTTP_GET {\n url {\n path /\n }", 4)])
 def test_nb_get_retry_counts_only_in_an_http_check(pair, checker, fall):
     assert "fall = %d " % fall in pair(SERVER % ("", checker + "\n nb_get_retry 3\n }"))[0]
+
+
+def test_a_notify_script_that_moves_the_address_may_take_long(run):
+    text = (INSTANCE % "notify_master /bin/claim").replace("virtual_ipaddress { 192.0.2.100/24 }", "")
+    assert "start-timeout = 1h" in run("keepalived", "a=one", one=text).stdout
