@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+import time
 
 import pytest
 
@@ -116,6 +117,24 @@ def test_a_keepalived_pair_moves_when_its_check_fails(imported):
     wait_for(lambda: "preference lowered by 20" in c["beta"].haven("explain", "VI_1").stdout, 30, "beta knows why")
     c.machine("alpha").run("rm", "/run/broken")
     c.wait_group("VI_1", "alpha")
+
+
+def test_a_backup_takes_over_from_a_master_that_alone_has_nopreempt(cluster):
+    c = cluster(arbiter="none")
+    nodes = (("alpha", "beta", "BACKUP\n    nopreempt", 101), PAIR[1])
+    words = ["%s=%s" % (node[0], write_keepalived(c, *node)) for node in nodes]
+    take(c, c.machine("alpha").run(haven_program(), "import", "keepalived", *words).stdout)
+    c.start()
+    if c.owner("VI_1") != "alpha":
+        c.haven("move", "VI_1", "alpha")
+        c.haven("clear", "VI_1")
+    c.machine("alpha").run("touch", "/run/broken")
+    c.wait_group("VI_1", "beta")
+    wait_told(c, "alpha", "FAULT")
+    c.machine("alpha").run("rm", "/run/broken")
+    wait_told(c, "alpha", "BACKUP")
+    time.sleep(5)
+    assert c.owner("VI_1") == "beta", "the group does not return"
 
 
 HA_CF = """
