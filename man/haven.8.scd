@@ -359,8 +359,8 @@ have no heartbeat link in common.
 *import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [_ha.cf_] [*-o*|*--output* _NEW_]
 	Converts Pacemaker resources, groups, clones, constraints and fence devices, with at most 2048 top-level resources. _FILE_ is a
 	_cib.xml_, the output of *crm configure show*, or a script of *crm configure* commands. Node addresses are read from _corosync.conf_,
-	disks from DRBD's _NAME.res_, and SBD devices from _sbd_, by default from this machine's files. If Pacemaker runs on Heartbeat, also
-	name _ha.cf_, which contains the ping targets.
+	disks and options from DRBD's _NAME.res_ and _global_common.conf_, and SBD devices from _sbd_, by default from this machine's files. If
+	Pacemaker runs on Heartbeat, also name _ha.cf_, which contains the ping targets.
 
 	Passwords of fence agents are written only with *-o*, to a file with mode 600. The report lists everything that was not converted. See
 	_from-pacemaker.md_.

@@ -1,4 +1,5 @@
-"""The last member of an imported Pacemaker group causes a failover, but does not stop the earlier members for good."""
+"""Imported Pacemaker resources depend on each other in one direction, as they did in Pacemaker."""
+import re
 import subprocess
 from pathlib import Path
 
@@ -28,13 +29,13 @@ property stonith-enabled=false no-quorum-policy=ignore
 """
 
 
-def test_a_broken_last_member_moves_the_group_once_and_then_leaves_it_running(lab, cluster):
+def import_cluster(lab, cluster, crm):
     directory = Path(lab.directory)
     agent = directory / "ocf/resource.d/lab/flag"
     agent.parent.mkdir(parents=True)
     agent.write_text(AGENT)
     agent.chmod(0o755)
-    (directory / "old.crm").write_text(CRM % lab.floating())
+    (directory / "old.crm").write_text(crm % lab.floating())
     (directory / "corosync.conf").write_text("nodelist {\nnode {\nname: alpha\nring0_addr: 10.77.0.1\n}\n"
                                              "node {\nname: beta\nring0_addr: 10.77.0.2\n}\n}\n")
     text = subprocess.run([haven_program(), "import", "pacemaker", "old.crm", "corosync.conf"], cwd=directory, capture_output=True,
@@ -42,6 +43,22 @@ def test_a_broken_last_member_moves_the_group_once_and_then_leaves_it_running(la
     c = cluster(timing=CALM, service=None, groups=[text[text.index("\ngroup "):]])
     for node in c.nodes.values():
         node.wrap = ["env", "OCF_ROOT=%s/ocf" % directory]
+    return c
+
+
+def test_a_colocated_address_stops_with_its_service(lab, cluster):
+    crm = re.sub(r"primitive exporter.*\ngroup.*\nlocation.*", "colocation c inf: ip server\norder o inf: ip server", CRM)
+    c = import_cluster(lab, cluster, crm)
+    c.start()
+    c.haven("stop", "server", "--wait")
+    wait_for(lambda: not any(machine.holds(c.address) for machine in c.machines()), 30, c.story)
+    assert "it depends on server" in c.haven("explain", "ip").stdout
+    c.haven("start", "server", "--wait")
+    assert c.machine(c.owner("server")).holds(c.address)
+
+
+def test_a_broken_last_member_moves_the_group_once_and_then_leaves_it_running(lab, cluster):
+    c = import_cluster(lab, cluster, CRM)
 
     def runs(name, resource):
         return c.machine(name).run("test", "-e", "/run/%s.up" % resource, check=False).returncode == 0

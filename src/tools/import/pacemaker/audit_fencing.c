@@ -147,7 +147,8 @@ static bool can_start_without_fencing(const struct audit_context *a, const struc
         for (const struct import_item *i = group->first; i; i = i->next)
                 only_addresses &= !i->is_section || is_section(i, "address");
         return !import_has_value(group, "everywhere", "yes") &&
-               !import_has_value(group, "exclusive", "data") && !(only_addresses && has_majority_quorum(a));
+               !import_has_value(group, "exclusive", "data") &&
+               !((only_addresses || import_find_item(group, "drbd")) && has_majority_quorum(a));
 }
 
 /* For a Pacemaker cluster that used fencing, warns unless the generated haven.conf can fence every node and

@@ -1,5 +1,5 @@
 /* Imports Pacemaker's order constraints as 'restart-with' or 'after', and its colocation constraints as
- * 'with' or 'apart'. */
+ * 'with', 'stop-with' or 'apart'. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include <math.h>
@@ -341,11 +341,25 @@ static void convert_colocation(struct pcm_importer *p, const struct directive *e
                 report_stricter_colocation(p, e, a, b);
 }
 
+/* Pacemaker stops a resource while the one that it must run with is disabled. An order already has that effect. */
+static void convert_colocated_stop(struct pcm_importer *p, const struct directive *e,
+                                   const struct directive *scored, struct constraint_side a,
+                                   struct constraint_side b)
+{
+        if (!are_different_groups(a, b) || get_constraint_score(scored) != INFINITY)
+                return;
+        const char *title = b.unit->item->title;
+        if (import_has_value(a.unit->item, "with", title) &&
+            !import_has_value(a.unit->item, "after", title) &&
+            !import_has_value(a.unit->item, "restart-with", title))
+                add_group_relation(p, a.unit->item, "stop-with", title);
+}
+
 static void for_each_constraint(struct pcm_importer *p, resource_pair_fn *on_order,
                                 resource_pair_fn *on_colocation)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (element_has_name(e, "rsc_order"))
+                if (on_order && element_has_name(e, "rsc_order"))
                         for_each_resource_pair(p, e, on_order);
                 else if (element_has_name(e, "rsc_colocation"))
                         for_each_resource_pair(p, e, on_colocation);
@@ -387,4 +401,5 @@ bool pcm_can_merge_addresses(const struct pcm_top_resource *u)
 void pcm_convert_constraints(struct pcm_importer *p)
 {
         for_each_constraint(p, convert_order_constraint, convert_colocation);
+        for_each_constraint(p, NULL, convert_colocated_stop);
 }

@@ -10,6 +10,9 @@
 #include <unistd.h>
 
 #define STATEMENT_WORDS_MAX 8
+#define COMMON_FILE         "/etc/drbd.d/global_common.conf"
+/* Statements whose purpose haven's own resource file fulfills. */
+#define REPLACED_STATEMENTS "node-id,hosts,host,fencing,fence-peer,unfence-peer,outdate-peer"
 
 /* The settings from a DRBD resource file. A missing setting is NULL. */
 struct drbd_file_settings {
@@ -20,6 +23,11 @@ struct drbd_file_settings {
         /* `disks_differ`: the nodes have different backing disks; `multiple_volumes`: the DRBD resource has
          * more than one volume */
         bool disks_differ, multiple_volumes;
+        struct drbd_address {
+                const char *ip;
+                struct input_location location;
+                struct drbd_address *next;
+        } * address;
 };
 
 struct pcm_disk {
@@ -45,12 +53,59 @@ static const char *next_token(struct import *im, const char **at)
         return arena_strndup(&im->arena, s, n);
 }
 
-static void parse_drbd_statement(struct import *im, struct drbd_file_settings *f, size_t count,
-                                 const char *word[static STATEMENT_WORDS_MAX])
+/* Records an endpoint such as 10.0.0.1:7789 or [fd00::1]:7789. */
+static void parse_drbd_address(struct import *im, struct drbd_file_settings *f, const char *text,
+                               struct input_location at)
 {
-        const char *last = word[count - 1], *colon = strrchr(last, ':');
+        const char *colon = strrchr(text, ':');
+        struct drbd_address *a = arena_alloc(&im->arena, sizeof(*a)), **end = &f->address;
+        size_t bracket = *text == '[';
 
-        if (strcmp(word[0], "disk") == 0) {
+        a->ip = arena_strndup(&im->arena, text + bracket, strcspn(text + bracket, bracket ? "]" : ":"));
+        a->location = at;
+        while (*end)
+                end = &(*end)->next;
+        *end = a;
+        if (!colon || strchr(colon, ']'))
+                return;
+        if (f->port && strcmp(f->port, colon + 1) != 0)
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "DRBD uses several ports, but haven uses port %.10s on both nodes; check the firewall rules",
+                        f->port);
+        f->port = f->port ? f->port : colon + 1;
+}
+
+/* The report names no value, because it might be a secret. */
+static void report_drbd_option(struct import *im, const char *name, const char *value,
+                               struct input_location at)
+{
+        if (text_list_contains(REPLACED_STATEMENTS, name) ||
+            (strcmp(name, "protocol") == 0 && strcasecmp(value, "C") == 0))
+                return;
+        if (strcmp(name, "protocol") == 0)
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, at, NULL,
+                        "protocol: haven always uses DRBD's protocol C, so each write waits for the other node's disk; check that the link is fast enough");
+        else if (text_list_contains("shared-secret,cram-hmac-alg", name))
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, at, NULL,
+                        "shared-secret and cram-hmac-alg: haven authenticates DRBD with its own secret, so a node that still uses this file cannot connect");
+        else
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, at, NULL,
+                        "DRBD option %.40s: the resource file that haven generates does not take this value",
+                        name);
+}
+
+static void parse_drbd_statement(struct import *im, struct drbd_file_settings *f, size_t count,
+                                 const char *word[static STATEMENT_WORDS_MAX], struct input_location at)
+{
+        const char *last = word[count - 1];
+
+        if (count == 1) {
+                report_drbd_option(im, word[0], "", at);
+        } else if (strcmp(word[0], "disk") == 0) {
                 f->disks_differ |= f->disk && strcmp(f->disk, last) != 0;
                 f->disk = f->disk ? f->disk : last;
         } else if (strcmp(word[0], "device") == 0) {
@@ -59,36 +114,50 @@ static void parse_drbd_statement(struct import *im, struct drbd_file_settings *f
                 f->alias = minor && count > 3 ? word[1] : NULL;
         } else if (strcmp(word[0], "meta-disk") == 0 || strcmp(word[0], "flexible-meta-disk") == 0) {
                 f->meta = word[1];
-        } else if (strcmp(word[0], "address") == 0 && colon) {
-                f->port = colon + 1;
+        } else if (text_list_contains("address,floating", word[0]) ||
+                   (count > 3 && strcmp(word[2], "address") == 0)) {
+                parse_drbd_address(im, f, last, at);
+        } else {
+                report_drbd_option(im, word[0], last, at);
         }
 }
 
-static void parse_drbd_file(struct import *im, const char *text, const char *resource,
+static void count_lines(const char **counted, const char *end, struct input_location *at)
+{
+        for (; *counted < end; (*counted)++)
+                at->line += **counted == '\n';
+}
+
+/* Reads the sections `common` and `resource RESOURCE` of a file. */
+static void parse_drbd_file(struct import *im, const char *path, const char *resource,
                             struct drbd_file_settings *f)
 {
-        const char *word[STATEMENT_WORDS_MAX], *w;
+        const char *word[STATEMENT_WORDS_MAX], *w, *text = import_read_file(im, path), *counted = text;
+        struct input_location at = {path, 1};
         size_t count = 0;
         /* Only the first DRBD volume is imported. While the block of another volume is being skipped,
          * `other_volume` is its brace depth; otherwise it is 0. */
         int depth = 0, other_volume = 0;
         bool ours = false;
 
-        while ((w = next_token(im, &text))) {
+        while (text && (w = next_token(im, &text))) {
                 if (!*w || !strchr("{};", *w) || w[1]) {
                         if (count < STATEMENT_WORDS_MAX)
                                 word[count++] = w;
                         continue;
                 }
+                count_lines(&counted, text, &at);
                 if (*w == '{' && depth++ == 0)
-                        ours = count > 1 && strcmp(word[0], "resource") == 0 &&
-                               strcmp(word[1], resource) == 0;
+                        ours = count == 1 ? strcmp(word[0], "common") == 0
+                                          : count > 1 && strcmp(word[0], "resource") == 0 &&
+                                                    strcmp(word[1], resource) == 0;
                 if (ours && count > 1 && *w == '{' && strcmp(word[0], "volume") == 0) {
                         f->volume = f->volume ? f->volume : word[1];
                         other_volume = strcmp(f->volume, word[1]) != 0 ? depth : 0;
                         f->multiple_volumes |= other_volume != 0;
-                } else if (ours && count > 1 && *w != '{' && !other_volume) {
-                        parse_drbd_statement(im, f, count, word);
+                } else if (ours && depth && count && !other_volume &&
+                           (*w != '{' || strcmp(word[0], "floating") == 0)) {
+                        parse_drbd_statement(im, f, count, word, at);
                 }
                 if (*w == '}' && depth-- == other_volume)
                         other_volume = 0;
@@ -102,16 +171,49 @@ static void load_drbd_settings(struct pcm_importer *p, const char *resource, str
 {
         const char *usual = arena_format(&p->im->arena, "/etc/drbd.d/%s.res", resource);
 
-        for (int i = 0; i < p->drbd_file_count; i++) {
-                const char *text = import_read_file(p->im, p->drbd_file[i]);
-                if (text)
-                        parse_drbd_file(p->im, text, resource, f);
+        for (int i = 0; i < p->drbd_file_count; i++)
+                parse_drbd_file(p->im, p->drbd_file[i], resource, f);
+        if (f->disk || strchr(resource, '/') || access(usual, R_OK) != 0)
+                return;
+        parse_drbd_file(p->im, usual, resource, f);
+        if (access(COMMON_FILE, R_OK) == 0)
+                parse_drbd_file(p->im, COMMON_FILE, resource, f);
+}
+
+/* Returns the position of the address in a node's `address` list, beginning with 1, or 0 if no node has it. */
+static int find_link(const struct pcm_importer *p, const char *address)
+{
+        struct ip wanted, ip;
+
+        for (int n = 0; n < p->node_count && ip_parse(address, &wanted) == 0; n++) {
+                const struct import_item *list = import_find_item(p->node_item[n], "address");
+                int link = 1;
+                for (const struct item_value *v = list ? list->value : NULL; v; v = v->next, link++)
+                        if (ip_parse(v->text, &ip) == 0 && ip_equal(&ip, &wanted))
+                                return link;
         }
-        if (!f->disk && strchr(resource, '/') == NULL && access(usual, R_OK) == 0) {
-                const char *text = import_read_file(p->im, usual);
-                if (text)
-                        parse_drbd_file(p->im, text, resource, f);
+        return 0;
+}
+
+/* Keeps the replication on its network, if that is a heartbeat link. */
+static void convert_drbd_link(struct pcm_importer *p, struct import_item *r, const struct pcm_disk *disk)
+{
+        const struct drbd_address *first = disk->settings.address;
+        struct arena_string addresses = {.arena = &p->im->arena};
+        int link = first ? find_link(p, first->ip) : 1;
+
+        for (const struct drbd_address *a = first; a; a = a->next) {
+                link = find_link(p, a->ip) == link ? link : 0;
+                arena_string_append(&addresses, "%s%.50s", a == first ? "" : ", ", a->ip);
         }
+        if (link > 1)
+                import_set_value(p->im, r, "link", "%d", link);
+        if (link == 0)
+                import_add_remark(
+                        p->im, REMARK_CHANGED, first->location, r,
+                        "DRBD resource %.60s replicates over the nodes' first addresses instead of %.200s; to keep its network, "
+                        "append each address to its node's 'address' list, and set 'link' in the drbd section",
+                        disk->resource, addresses.text);
 }
 
 static void add_drbd_remarks(struct pcm_importer *p, const struct import_item *r, struct input_location at,
@@ -181,6 +283,7 @@ void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource
                 import_set_value(p->im, r, "device", "%s", f->device);
         if (f->port && strcmp(f->port, "7789") != 0)
                 import_set_value(p->im, r, "port", "%s", f->port);
+        convert_drbd_link(p, r, disk);
         pcm_convert_operations(p, r, disk->element);
         r->comment = disk->element->comment;
         r->origin = disk->element;

@@ -557,7 +557,7 @@ void pcm_convert_fencing(struct pcm_importer *p)
                         "haven fences a failed node only if that node might still be running a group with "
                         "'exclusive = data', so the importer added that setting to the groups%s",
                         p->node_count % 2 || p->arbiter
-                                ? ", except those that contain only virtual IPs"
+                                ? ", except those that contain DRBD or only virtual IPs"
                                 : "; with an even number of nodes, also add a witness");
         }
 }

@@ -140,7 +140,8 @@ static void copy_group_settings(struct pcm_importer *p, const struct import_item
 {
         for (const struct import_item *i = from->first; i && !i->is_section; i = i->next) {
                 if (!i->keyword ||
-                    text_list_contains("load,with,after,restart-with,apart,initial-state", i->keyword) ||
+                    text_list_contains("load,with,after,restart-with,stop-with,apart,initial-state",
+                                       i->keyword) ||
                     (strcmp(i->keyword, "accept-split") == 0 && !import_find_item(from, "exclusive")))
                         continue;
                 for (const struct item_value *v = i->value; v; v = v->next)
@@ -166,6 +167,8 @@ static struct import_item *split_group(struct pcm_importer *p, struct import_ite
                         if (import_has_value(other, *word, group->title))
                                 import_append_value(p->im, other, *word, dependent->title);
         copy_group_settings(p, group, dependent);
+        if (p->load_attribute) /* The first group has the load of all members. */
+                pcm_add_group_setting(p, dependent, "load", "0", false);
         pcm_add_group_setting(p, dependent, "with", group->title, true);
         pcm_add_group_setting(p, dependent, "restart-with", group->title, true);
         import_move_items(dependent, &rest);

@@ -245,6 +245,15 @@ static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_
         if (u->everywhere || p->node_count < 2)
                 return;
         if (p->has_fencing || (p->has_watchdog && majority)) {
+                /* A group with DRBD cannot have exclusive = data. */
+                if (u->disk && !fence_arbiter)
+                        import_add_remark(
+                                p->im, REMARK_CHANGED, u->element->location, u->item,
+                                "group %s does not wait for fencing, because haven keeps the former primary of its DRBD resource "
+                                "from completing writes; if the group also uses shared storage, move that to a group with 'exclusive = data'",
+                                u->item->title);
+                if (u->disk)
+                        return;
                 /* Also set exclusive = data if a fence device uses unfencing, because only groups with that
                  * setting wait for their node to be unfenced. */
                 if ((!fence_arbiter && !(majority && has_only_addresses(u->item))) ||
@@ -411,7 +420,8 @@ static const char *classify_input_files(struct pcm_importer *p, int count, char 
 
         for (int i = 1; i < count; i++) {
                 size_t n = strlen(word[i]);
-                if (n > 4 && strcmp(word[i] + n - 4, ".res") == 0)
+                if ((n > 4 && strcmp(word[i] + n - 4, ".res") == 0) ||
+                    strcmp(basename(word[i]), "global_common.conf") == 0)
                         drbd[p->drbd_file_count++] = word[i];
                 else if (strcmp(basename(word[i]), "sbd") == 0)
                         p->sbd_file = word[i];

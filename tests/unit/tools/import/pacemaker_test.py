@@ -456,3 +456,20 @@ def test_a_stricter_dependency_is_reported(crm: Importer, text: str, reported: s
 @pytest.mark.parametrize("value, test", [("3.4", "integer:eq 3.6"), ("as2", "number:gt as10")])
 def test_numbers_in_rules(crm: Importer, value: str, test: str) -> None:
     assert crm("node a attributes v=%s\nnode b\n%slocation l x rule -inf: v %s\n" % (value, X, test)).groups() == {"x": "b"}
+
+
+@pytest.mark.parametrize("constraints, stops", [
+    ("colocation c inf: y x", True), ("colocation c inf: y x\norder o inf: y x", True), ("clone xs x\ncolocation c inf: y xs", True),
+    ("colocation c inf: y x\norder o inf: x y", False), ("colocation c 100: y x", False), ("colocation c -inf: y x", False)])
+def test_a_colocated_resource_stops_with_its_primary(crm: Importer, constraints: str, stops: bool) -> None:
+    done = crm(PAIR + X + Y + constraints + "\n")
+    assert done.status == 0 and ("stop-with = {x" in done.section("group y")) == stops and done.text.count("stop-with") == stops
+    if stops:
+        done.text = re.sub(r"(?m)^group xs? \{$", r"\g<0> initial-state = stopped", done.text)
+        assert done.groups()["y"] == ""
+
+
+def test_the_last_members_of_a_group_add_no_load(crm: Importer) -> None:
+    done = crm("node a utilization cpu=2\nnode b utilization cpu=2\nproperty placement-strategy=utilization\n" +
+               (X + Y).replace("\n", " utilization cpu=1\n") + "group g x y\n")
+    assert done.status == 0 and done.groups() == {"g": "a", "y": "a"}, done.report
