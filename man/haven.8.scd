@@ -340,7 +340,7 @@ have no heartbeat link in common.
 
 	A report on standard error lists, by file and line, what behaves differently, what was omitted, and what you must add. Passwords are not
 	imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's interfaces. *haven check*
-	shows any address that is still missing.
+	shows any address that is still missing. Differences that concern every cluster are in the migration guides, not in the report.
 
 	The exit status is 1 if a file could not be read, or if the result, which is written nevertheless, is incomplete or less safe: a
 	resource, a virtual IP or a mandatory constraint was not converted, or fencing or quorum is weaker.

@@ -102,6 +102,7 @@ static void read_node_config(struct keepalived_importer *k, const char *word)
                 ka_normalize_config(im, n->conf);
         refuse_excess_instances(im, n->conf);
         n->global = directive_lookup(n->conf, "global_defs");
+        directive_lookup(n->global, "router_id"); /* Nearly every file has it, so the report omits it. */
         k->node_count++;
 }
 
@@ -210,11 +211,6 @@ static void convert_timing(struct keepalived_importer *k, struct import_item *cl
         import_set_value(
                 k->im, cluster, "dead", "%s",
                 ka_format_time_us(k->im, dead > 300LL * US_PER_SECOND ? 300LL * US_PER_SECOND : dead));
-        import_add_remark(
-                k->im, REMARK_CHANGED, directive->location, cluster,
-                "advert_int became the settings 'heartbeat' (heartbeat interval) and 'dead' (failure timeout, "
-                "which includes VRRP's skew time); if you remove both settings, haven's defaults apply and "
-                "failover begins after half a second");
 }
 
 static bool is_sample_mail_address(const char *address)

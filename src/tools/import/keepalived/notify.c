@@ -311,10 +311,6 @@ static void convert_notify_scripts(struct keepalived_importer *k, struct ka_grou
         else
                 import_set_value(k->im, g->item, "notify", "/bin/sh -c %s notify",
                                  import_shell_quote(k->im, first.text.text));
-        import_add_remark(
-                k->im, REMARK_CHANGED, first.location, g->item,
-                "haven calls the notify scripts in the same way as keepalived; if a script starts a service, "
-                "define a 'service' in the group instead, so that haven detects when the service fails");
 }
 
 void ka_convert_routes_and_notify(struct keepalived_importer *k)

@@ -76,6 +76,10 @@ struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                 } else if (open && (colon = strchr(line, ':'))) {
                         *colon = '\0';
                         parse_node_setting(im, open, trim_whitespace(line), trim_whitespace(colon + 1));
+                } else if (strncmp(line, "token", 5) == 0 && line[5 + strspn(line + 5, " \t")] == ':') {
+                        import_add_remark(
+                                im, REMARK_NOT_IMPORTED, (struct input_location){path, line_number}, NULL,
+                                "token: haven chooses its own failure timeout; to keep this one, set 'dead' in the cluster section");
                 }
         }
         return first;

@@ -537,8 +537,4 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         pcm_split_dependent_members(&p);
         mark_known_elements_used(&p);
         directive_report_unused(im, p.root, skip_reasons);
-        import_add_remark(
-                im, REMARK_CHANGED, (struct input_location){path, 0}, NULL,
-                "the timeouts of corosync.conf are not imported; haven declares a node offline after half a "
-                "second without heartbeats (to change this failure timeout, set 'dead' in the cluster section)");
 }

@@ -350,3 +350,56 @@ def test_mon_passes_all_members_of_a_mixed_hostgroup(run):
 def test_m4_runs_no_program_and_creates_no_file(run, tmp_path):
     run("mon", "mon.m4", mon_m4="builtin(`syscmd', `touch one')debugfile(`two')mkstemp(`threeXXXXXX')\n")
     assert os.listdir(tmp_path) == ["mon.m4"]
+
+
+TWO_RINGS = "nodelist {\n%s}\n" % "".join("node {\nname: %s\nring0_addr: 192.0.2.%d\nring1_addr: fd00::%d\n}\n" % (name, n, n)
+                                          for n, name in ((1, "a"), (2, "b")))
+RESOURCE = "resource r0 {\n device /dev/drbd0; disk /dev/vg/d0; meta-disk internal;\n %s\n}\n"
+
+
+@pytest.mark.parametrize("hosts, link, reported", [
+    ("on a { address 192.0.2.1:7789; } on b { address ipv4 192.0.2.2:7789; }", False, ""),
+    ("on a { address ipv6 [fd00:0::1]:7789; } on b { address ipv6 [fd00::2]:7789; }", True, ""),
+    ("floating ipv6 [fd00::1]:7789; floating ipv6 [fd00::2]:7789 { node-id 1; }", True, ""),
+    ("connection { host a address ipv6 [fd00::1]:7789; host b address ipv6 [fd00::2]:7789; }", True, ""),
+    ("on a { address 10.9.0.1:7789; } on b { address 10.9.0.2:7789; }", False, "instead of 10.9.0.1, 10.9.0.2"),
+    ("on a { address 192.0.2.1:7789; } on b { address 10.9.0.2:7789; }", False, "instead of 192.0.2.1, 10.9.0.2"),
+    ("on a { address 192.0.2.1:7789; } on b { address 192.0.2.2:7790; }", False, "port 7789 on both nodes"),
+])
+def test_drbd_keeps_its_network(crm, hosts, link, reported):
+    done = crm(PAIR + DISK0, corosync=TWO_RINGS, drbd=RESOURCE % hosts)
+    assert ("link = 2" in sections(done, "group")["disks0"]) == link
+    assert reported in done.stderr if reported else "all.res" not in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("text, reported", [
+    (RESOURCE % "protocol A;", "all.res:3: protocol: haven always uses"),
+    ("common { net { protocol B; } }\n" + RESOURCE % "", "all.res:1: protocol"),
+    (RESOURCE % 'net { cram-hmac-alg sha1; shared-secret "S3cr3t"; }', "shared-secret"),
+    (RESOURCE % "net { allow-two-primaries; }", "DRBD option allow-two-primaries"),
+    (RESOURCE % "disk { on-io-error pass_on; }", "DRBD option on-io-error"),
+    (RESOURCE % "protocol C; handlers { fence-peer /usr/lib/drbd/crm-fence-peer.sh; }", ""),
+    ("global { usage-count no; }\nresource other { protocol A; }\n" + RESOURCE % "", ""),
+])
+def test_a_dropped_drbd_option_is_reported(crm, text, reported):
+    done = crm(PAIR + DISK0, drbd=text)
+    assert done.returncode == 0 and "S3cr3t" not in done.stdout + done.stderr
+    assert reported in done.stderr if reported else "all.res" not in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("fencing", [
+    "primitive pill stonith:external/sbd params sbd_device=/dev/sdc\nproperty have-watchdog=true\n",
+    "node c\nlocation l disks0 -inf: c\n" + (FENCE % "").replace("a,b", "a,b,c")], ids=["sbd", "three"])
+def test_a_fenced_drbd_cluster_is_valid(crm, fencing):
+    corosync = TWO_RINGS.replace("nodelist {", "nodelist {\nnode {\nname: c\nring0_addr: 192.0.2.3\nring1_addr: fd00::3\n}")
+    done = crm("node a\nnode b\n" + DISK0 + MOUNT0 + "colocation c inf: mount0 disks0:Master\nproperty stonith-enabled=true\n" + fencing,
+               corosync=corosync)
+    assert "exclusive" not in sections(done, "group")["mount0"] and "does not wait for fencing" in done.stderr
+
+
+def test_the_report_has_nothing_that_applies_to_every_cluster(crm, keepalived):
+    plain = "node a\nproperty stonith-enabled=false\nprimitive x systemd:x\n"
+    assert crm(plain).stderr == ""
+    assert "corosync.conf:2: token" in crm(plain, corosync="totem {\n token: 9000\n}\n" + COROSYNC).stderr
+    body = " state BACKUP\n virtual_router_id 51\n advert_int 1\n @a priority 150\n notify /bin/tell"
+    assert keepalived("global_defs {\n router_id x\n}", body).stderr == ""
