@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -180,12 +181,18 @@ static void record_result(struct notify_state *n, int status)
                 n->failed_role = NOTIFY_ROLE_NONE;
         if (!status || !group)
                 return;
+        const char *failure =
+                n->killed    ? "haven killed it, because it had run for a minute and the state had changed"
+                : status < 0 ? strerror(-status)
+                             : child_status_format(status, text);
+        int error = child_status_exec_errno(status);
+        log_error("group %s: notify program failed: %s", group, failure);
+        /* The problem program-unusable reports these errors, and ends as soon as they are repaired. */
+        if (error == ENOENT || error == EACCES || error == ENOEXEC)
+                return;
         n->failed_role = n->reported_role;
         n->failed_at = instant_now();
-        text_copy(n->failure, sizeof(n->failure),
-                  n->killed ? "haven killed it, because it had run for a minute and the state had changed"
-                            : child_status_format(status, text));
-        log_error("group %s: notify program failed: %s", group, n->failure);
+        text_copy(n->failure, sizeof(n->failure), failure);
 }
 
 static bool is_slow(const struct notify_state *n)
