@@ -91,6 +91,11 @@ class Cib:
         return any(e.tag == "master" or is_true(value(e, "promotable", "meta_attributes")) or
                    e.find("*[@promoted-max]") is not None or e.find("*[@masters]") is not None for e in self.lineage(primitive))
 
+    def instance_names(self, name: str) -> list[str]:
+        """The names of a primitive in node attributes. Each instance of a unique clone has its own."""
+        unique = any(is_true(value(e, "globally-unique", "meta_attributes")) for e in self.lineage(self.primitives[name]))
+        return [f"{name}:{number}" for number in range(INSTANCES_MAX)] if unique else [name]
+
     def is_out_of_scope(self) -> bool:
         """Whether the cluster uses remote or guest nodes, bundles, or the distributed lock manager."""
         return len(self.members) < len(self.nodes) or self.root.find(".//bundle") is not None or any(
@@ -128,9 +133,7 @@ def healthy_attributes(cib: Cib, node: ET.Element) -> dict[str, str]:
         if sensor := cib.sensor(primitive):
             found[sensor[0]] = sensor[1]
         elif cib.is_promotable(primitive):
-            unique = any(is_true(value(e, "globally-unique", "meta_attributes")) for e in cib.lineage(primitive))
-            suffixes = [f":{number}" for number in range(INSTANCES_MAX)] if unique else [""]
-            found.update({f"master-{name}{suffix}": PROMOTION_SCORE for suffix in suffixes})
+            found.update({f"master-{instance}": PROMOTION_SCORE for instance in cib.instance_names(name)})
     return found
 
 
@@ -176,13 +179,15 @@ def resource_failures(cib: Cib, healthy: Instances) -> list[Failure]:
     return found
 
 
-def with_failure(healthy: Path, failure: Failure) -> bytes:
+def with_failure(cib: Cib, healthy: Path, failure: Failure) -> bytes:
     """The state of the cluster, with the attributes that Pacemaker sets after a failed start."""
     root, (name, nodes) = ET.parse(healthy).getroot(), failure
+    root.set("crm_feature_set", "3.0.14")  # In an older CIB, the attributes name no operation.
     for number, state in enumerate(s for s in root.iterfind("status/node_state") if s.get("uname") in nodes):
         pairs = state.findall("transient_attributes/instance_attributes")[0]
-        for prefix, text in (("fail-count", "INFINITY"), ("last-failure", NOW_SECONDS)):
-            ET.SubElement(pairs, "nvpair", id=f"st-{prefix}-{number}", name=f"{prefix}-{name}#start_0", value=text)
+        for instance in cib.instance_names(name):
+            for prefix, text in (("fail-count", "INFINITY"), ("last-failure", NOW_SECONDS)):
+                ET.SubElement(pairs, "nvpair", id=f"st-{number}-{len(pairs)}-f", name=f"{prefix}-{instance}#start_0", value=text)
     return bytes(ET.tostring(root))
 
 
@@ -226,7 +231,7 @@ class Simulator:
     def failures(self, cib: Cib) -> dict[Failure, Instances]:
         """The placement after each of resource_failures()."""
         text, failures = ET.tostring(cold_start(cib)), resource_failures(cib, self.cases(cib)[""])
-        cached = self.cache / hashlib.sha256(f"{self.version} {failures}".encode() + text).hexdigest()
+        cached = self.cache / hashlib.sha256(f"{self.version} failures {failures}".encode() + text).hexdigest()
         if not cached.exists():
             with tempfile.TemporaryDirectory(dir=self.cache) as directory:
                 start, healthy, later = (Path(directory, name) for name in ("start", "healthy", "later"))
@@ -234,7 +239,7 @@ class Simulator:
                 self.settle(start, healthy, "")
                 found = []
                 for failure in failures:
-                    start.write_bytes(with_failure(healthy, failure))
+                    start.write_bytes(with_failure(cib, healthy, failure))
                     found.append(self.settle(start, later, ""))
                 later.write_text(json.dumps(found), encoding="utf-8")
                 later.rename(cached)

@@ -15,7 +15,6 @@ import time
 TOOLS = "/.bench"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 CONFIGURATION = "/etc/keepalived/keepalived.conf"
-HOST = "node1"
 ENVIRONMENT = {"PATH": PATH, "LD_LIBRARY_PATH": TOOLS}
 MOCK = '#!%s/sh\nprintf "%%s\\037" "$0" "$@"; printf "\\036"\n' % TOOLS
 TIMEOUT = 120
@@ -39,8 +38,8 @@ def make_template(directory):
 class Jail:
     """A root directory for one configuration file."""
 
-    def __init__(self, template, root, content):
-        self.root = root
+    def __init__(self, template, root, content, host):
+        self.root, self.host = root, host
         shutil.copytree(template, root, copy_function=os.link)
         for directory in ("/proc", "/dev", "/run", "/tmp", "/etc/keepalived"):
             os.makedirs(root + directory)
@@ -90,7 +89,7 @@ class Jail:
 
     def enter(self, *words):
         command = ["unshare", "--net", "--mount", "--pid", "--ipc", "--uts", "--kill-child", sys.executable, "-S", "-B",
-                   os.path.abspath(__file__), self.root, *words]
+                   os.path.abspath(__file__), self.root, self.host, *words]
         return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, errors="replace",
                               timeout=2 * TIMEOUT, check=True).stdout
 
@@ -145,11 +144,11 @@ def dump_inside():
     print(log())
 
 
-def inside(root, action, *words):
+def inside(root, host, action, *words):
     """Runs as the first process of the new namespaces."""
     if os.getpid() != 1:
         sys.exit("keepalived_dump.py is a module of bench/import-keepalived; do not run it directly")
-    setup = ["hostname " + HOST, "mount -t proc proc %s/proc" % shlex.quote(root)]
+    setup = ["hostname " + host, "mount -t proc proc %s/proc" % shlex.quote(root)]
     if action == "dump":
         link = "link add name {0} up type veth peer name .peer{1}\nlink set dev .peer{1} up\naddress add 198.18.{1}.1/24 dev {0}\n"
         links = "link set lo up\n" + "".join(link.format(name, n) for n, name in enumerate(words))

@@ -11,6 +11,8 @@ import os
 import re
 import shlex
 
+import keepalived_failover
+
 STATES = {"Master": "MASTER", "Backup": "BACKUP", "Fault": "FAULT", "Stop": "STOP"}
 FORWARDING = {"NAT": "masq", "DR": "direct", "TUN": "tunnel"}
 # For each type of fact, what a remark must mention to explain a difference in it.
@@ -18,11 +20,12 @@ KEYWORDS = {
     "timing": r"advert_int|down_timer_adverts",
     "address": r"scope|address option|listed twice|use_vmac|virtual_ipaddress",
     "failback": r"preempt",
+    "master": r"preempt|same priority|tracked by only some|tracked with different|limits the priority",
     "priority": r"tracked by only some|tracked with different",
     "tracked": r"tracked by only some|tracked with different|timeout: |init_fail|shell syntax|whole seconds|'process' line|"
                r"full_command|quorum_max|param_match|delay: |track_file|track_bfd|dont_track_primary|no_track",
     "routes": r"routes or rules|virtual_r",
-    "notify": r"notify",
+    "notify": r"notify|name an account",
     "vmac": r"use_vmac|use_ipvlan",
     "drops packets": r"no_accept|vrrp_strict",
     "periodic ARP": r"garp_master_refresh",
@@ -73,6 +76,11 @@ def group_name(addresses, fallback):
     return min((str(address.ip) for address in addresses), default=fallback)
 
 
+def weights_of(tracked):
+    """Names each tracked thing without its timing."""
+    return {thing[:3 if thing[0] == "tcp" else 2]: weight for thing, weight in sorted(tracked, key=lambda entry: -entry[1])}
+
+
 # ---- keepalived ----
 
 def blocks(dump, head):
@@ -100,7 +108,7 @@ def arguments(quoted):
 
 class Keepalived:
     def __init__(self, jail):
-        self.jail, self.facts = jail, {}
+        self.jail, self.facts, self.members = jail, {}, {}
         self.log, self.vrrp, self.lvs = jail.dump()
 
     def account(self, ids):
@@ -149,7 +157,11 @@ class Keepalived:
         tracked, calls, priorities = {(("interface", options[0].split("@")[-1]), 0) for _, options in addresses}, [], set()
         for instance, text in instances:
             weights = set(self.tracked(text + sync))
-            priority = int(number(text, "Priority")) + sum(weight for _, weight in weights if weight > 0)
+            base = int(number(text, "Priority"))
+            member = keepalived_failover.Member(base + sum(weight for _, weight in weights if weight > 0), {},
+                                                field(text, "Preempt") != "disabled", base == keepalived_failover.OWNER_PRIORITY)
+            self.members.setdefault(key, member)
+            priority = keepalived_failover.keepalived_rank(member, 0)
             tracked |= {(thing, abs(weight)) for thing, weight in weights}
             if "interface tracking disabled" in text:
                 tracked.add((("dont_track_primary",), 0))
@@ -170,6 +182,7 @@ class Keepalived:
                 self.facts.setdefault(("routes", key), set()).add(normal_route(line))
         self.facts.update({("address", key, str(address), options[0]): options[1:] or None for address, options in addresses})
         self.facts["tracked", key] = tracked
+        self.members[key].weights = weights_of(tracked)
         self.facts["priority", key] = priorities or None
         self.facts["notify", key] = sorted(calls + list(self.notifications(sync, "GROUP", name, 0))) or None
 
@@ -283,13 +296,14 @@ def status_set(ranges):
 
 
 def of_keepalived(jail):
+    """The facts of one node, and its keepalived_failover.Member for each group."""
     old = Keepalived(jail)
     old.groups()
     old.virtual_servers()
     old.mail()
     if not old.facts or "permanent error" in old.log:
         old.facts["running",] = "keepalived does not start with this file"
-    return old.facts
+    return old.facts, old.members
 
 
 # ---- haven ----
@@ -393,18 +407,21 @@ def director_facts(director, jail, facts):
             facts[("checks", *name)] = sorted((pool_check(check, address, port) for check in pool.all("check")), key=str)
 
 
-def group_facts(group, node, jail, facts):
+def group_facts(group, node, jail, facts, members):
     addresses = {address.title + " " + address.get("device", ""): address for address in group.all("address")}
     key = group_name([ipaddress.ip_interface(address.title) for address in addresses.values()], group.title)
     tracked = {(node_check(check), int(check.get("penalty", 0))) for check in node.all("check")}
+    renamed, position = dict(pair.split("=") for pair in node.get("interfaces", [])), group["nodes"].index(node.title)
     for address in addresses.values():
         name = str(ipaddress.ip_interface(address.title))
         broadcast = [("brd", address["broadcast"])] if "broadcast" in address else []
-        facts["address", key, name, address.get("device")] = (address.get("label", ""), *broadcast)
+        device = renamed.get(address.get("device"), address.get("device"))
+        facts["address", key, name, device] = (address.get("label", ""), *broadcast)
         if "announce-interval" in address:
             facts["periodic ARP", name] = (seconds(address["announce-interval"]), int(address.get("announce-repeat", 1)))
-        tracked.add((("interface", address.get("device")), 0))
-    priority = group.get("preference", ["0"])[0]
+        tracked.add((("interface", device), 0))
+    priority = group["preference"][position] if group.get("preference") else "0"
+    members[key] = keepalived_failover.Member(int(priority), weights_of(tracked), group["failback"] != "manual", position=position)
     calls = [(state, call) for state in STATES.values() if "notify" in group
              for call in calls_of(jail, group["notify"], "INSTANCE", group.title, state, priority)]
     for script in group.all("script"):
@@ -422,15 +439,36 @@ def group_facts(group, node, jail, facts):
 
 
 def of_haven(text, jail):
-    root, facts = Section(iter(text.splitlines())), {}
-    for group in root.all("group"):
+    """As of_keepalived()."""
+    root, facts, members = Section(iter(text.splitlines())), {}, {}
+    node = next(node for node in root.all("node") if node.title == jail.host)
+    for group in (group for group in root.all("group") if node.title in group["nodes"]):
         for director in group.all("director"):
             director_facts(director, jail, facts)
         if group.title != "lvs" or group.all("address"):  # the import's group for a file without a vrrp_instance
-            group_facts(group, root.all("node")[0], jail, facts)
+            group_facts(group, node, jail, facts, members)
             heartbeat, dead = (seconds(root.all("cluster")[0][word]) for word in ("heartbeat", "dead"))
             facts["timing",] = {(heartbeat, math.ceil(round(dead / heartbeat, 6)) - 1)}
     for alert in root.all("alert"):
         host, _, port = alert["server"].removeprefix("smtp://").partition(":")
         facts["mail",] = (sorted(alert["to"]), host, port or "25")
-    return facts
+    return facts, members
+
+
+def of_cluster(nodes):
+    """Joins the nodes' results, a dictionary from the name to those of of_keepalived() and of_haven(), into the facts of the two
+    sides. With several nodes, the resulting masters are compared instead of the priorities, weights and preemption."""
+    if len(nodes) == 1:
+        return [facts for facts, _ in next(iter(nodes.values()))]
+    sides = [{}, {}]
+    for name, results in nodes.items():
+        for side, (facts, _) in zip(sides, results):
+            side.update({(*key, name): {thing for thing, _ in value} if key[0] == "tracked" else value for key, value in facts.items()
+                         if key[0] not in ("priority", "failback")})
+    for key in {key for results in nodes.values() for _, members in results for key in members}:
+        old, new = ({name: results[n][1][key] for name, results in nodes.items() if key in results[n][1]} for n in (0, 1))
+        for n, facts in enumerate(keepalived_failover.facts(key, old, new)):
+            sides[n].update(facts)
+            sides[n]["failback", key] = nodes[max(old, key=lambda name, old=old: old[name].priority)][n][0].get(("failback", key)) \
+                if old else None
+    return sides
