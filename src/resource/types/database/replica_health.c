@@ -31,7 +31,11 @@ static const struct problem_type server_failing = {
                 "fix the reported error; for details, read the logs of havend, the database server and the kernel on that node. haven keeps retrying, except in maintenance mode",
 };
 
-/* Manual: Less than 24 MB is free for a database or its log. The problem clears at 64 MB. */
+/* A primary whose disk is still full after this time has found no replica that could take over. */
+#define FULL_PRIMARY_SWITCHOVER_TIME span_s(10)
+
+/* Manual: Less than 24 MB is free for a database or its log. The problem clears at 64 MB. Severity:
+ * `redundancy-lost`; `service-down` after 10 s on the primary, whose commits then fail or soon will. */
 static const struct problem_type disk_full = {
         .code = "data-disk-full",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -267,8 +271,12 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
                                 "haven cannot query the running database server, and so cannot manage its replication"),
                         "check the server's load, its free connection slots and its Unix socket");
         if (view->status.full) {
-                problem_raise(to, &disk_full, "the disk that holds %s or its log is almost full",
-                              config_replicated_path(&r->config));
+                struct problem *p =
+                        problem_raise(to, &disk_full, "the disk that holds %s or its log is almost full",
+                                      config_replicated_path(&r->config));
+                if (resource_should_be_primary(r) &&
+                    to->wall_us - p->since_us >= FULL_PRIMARY_SWITCHOVER_TIME.us)
+                        p->severity = SEVERITY_SERVICE_DOWN;
         } else if (h->first_failed.us != 0 && !primary_is_offline(r, want)) {
                 struct problem *p = problem_raise(to, &server_failing, "%s",
                                                   h->failure[0] ? h->failure : "the server has failed");
