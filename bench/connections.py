@@ -18,7 +18,7 @@ from subjects.subject import Subject
 RUNS = 20
 SESSIONS, DOWNLOADS, REQUESTS_PER_SECOND = 900, 100, 500
 TIMEOUT = 5
-REQUEST = b"GET / HTTP/1.1\r\nHost: bench\r\n\r\n"
+REQUEST = b"GET / HTTP/1.1\r\nHost: bench\r\n%s\r\n"
 HAPROXY = """global
     maxconn 4000
 defaults
@@ -63,17 +63,20 @@ class HavenKeeping(HavenAddress):
 ALL = {"haven": HavenKeeping, "keepalived": subjects.Keepalived, "pacemaker": subjects.Pacemaker}
 
 
-async def ask(reader, writer):
+async def ask(reader, writer, header=b""):
     """Returns the name of the node that answers."""
-    writer.write(REQUEST)
+    writer.write(REQUEST % header)
     await reader.readuntil(b"\r\n\r\n")
     return (await reader.readuntil(b".")).decode()[:-1]
 
 
 async def fetch(address):
+    """The server closes the connection first. Otherwise TIME_WAIT would use up the client's ports."""
     reader, writer = await asyncio.open_connection(address, 80)
     try:
-        return await ask(reader, writer)
+        node = await ask(reader, writer, b"Connection: close\r\n")
+        await reader.read()
+        return node
     finally:
         writer.close()
 
