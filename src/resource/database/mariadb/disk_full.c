@@ -21,9 +21,11 @@ void maria_count_disk_full_threads(struct data_context *d)
         bool has_space = !data_disk_is_nearly_full(d->settings.data, NULL, false);
         if (row != NULL && row[0] != NULL) {
                 m->state.disk_full_threads = (uint32_t)atoi(row[0]);
-                m->disk_was_full = !has_space || m->state.disk_full_threads > 0;
+                if (m->state.disk_full_threads > 0)
+                        m->pid_that_lacked_space = m->state.pid;
+                m->disk_was_full = !has_space || m->pid_that_lacked_space == m->state.pid;
         }
-        m->state.stuck_after_disk_full = has_space && m->state.disk_full_threads > 0;
+        m->state.stuck_after_disk_full = has_space && m->pid_that_lacked_space == m->state.pid;
         mysql_free_result(result);
 }
 
@@ -53,7 +55,7 @@ bool maria_kill_after_disk_full(struct data_context *d)
                 return false;
         data_log_event(
                 d,
-                "disk space is available again; restarting the server, which would otherwise wait up to a minute before it tries to write again");
+                "disk space is available again; restarting the server, because its failed writes would otherwise delay or prevent further ones");
         maria_kill_server(d);
         return true;
 }

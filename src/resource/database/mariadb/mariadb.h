@@ -185,7 +185,10 @@ struct maria_engine {
         /* The next start keeps unacknowledged transactions instead of rolling them back. */
         bool keep_unacked;
         bool disk_full_at_start; /* The disk has been full at some time during this start. */
-        bool disk_was_full;      /* The disk was full, and threads may still be waiting for space. */
+        /* The server in which a thread has waited for disk space. If the thread is killed, the Aria engine, which
+         * stores the accounts, refuses all writes until a restart. */
+        pid_t pid_that_lacked_space;
+        bool disk_was_full; /* The disk was full, and threads may still be waiting for space. */
         /* Time at which the current start, shutdown or demotion began; 0 if there is none. */
         uint64_t transition_start;
         off_t log_start_offset; /* Offset in `log_path` at which the output of this start begins. */
