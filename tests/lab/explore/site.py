@@ -208,7 +208,7 @@ class Site:
     def configuration_files(self):
         texts = []
         for name in self.names:
-            with open(self.c.config_path(name), encoding="utf-8") as f:
+            with open(self.c.config_path(name), encoding="utf-8-sig") as f:
                 texts.append(f.read())
         return texts
 

@@ -242,7 +242,8 @@ class Trial:
             self.fail("planned", self.unserved(served) or list(served),
                       "'%s' exited with %d, and left an outage" % (action.name, action.status))
         if action.status != 0 and not self.wait(lambda: self.site.configuration_files() == files, RECOVERY_TIME):
-            raise Violation("planned", "'%s' failed, but has changed the configuration" % action.name)
+            lines = {line for a, b in zip(files, self.site.configuration_files()) for line in set(a.splitlines()) ^ set(b.splitlines())}
+            raise Violation("planned", "'%s' failed, but has changed the configuration: %r" % (action.name, sorted(lines)))
 
     def end(self, key):
         action = self.site.active.pop(key)
