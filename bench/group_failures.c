@@ -75,7 +75,7 @@ static uint64_t assigned_nodes(const struct model *m, uint8_t g)
 /* A group does not start without the groups in `after`, and stops with those in `restart-with`. */
 static void settle(struct model *m)
 {
-        uint64_t now[CLUSTER_GROUPS_MAX];
+        uint64_t now[CLUSTER_GROUPS_MAX] = {0};
 
         place_groups(m);
         for (uint8_t g = 0; g < settings.group_count; g++)

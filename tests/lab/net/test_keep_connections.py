@@ -34,7 +34,8 @@ both_families = pytest.mark.parametrize("family", [4, 6])
 class Site:
     def __init__(self, lab, cluster, family=4, nodes=2, time="10m", everywhere=False):
         names, (self.address, prefix) = ", ".join(NAMES[:nodes]), ADDRESSES[family]
-        process = "process server { command = %s  ready-after = 1s  %s }" % (program(lab, "server", SERVER), "warm = yes" * (not everywhere))
+        process = "process server { command = %s  ready-after = 1s  %s }" % (
+            program(lab, "server", SERVER), "" if everywhere else "warm = yes")
         groups = ["group proxy { nodes = {%s}  everywhere = yes  %s }\n" % (names, process)] * everywhere
         groups.append("group web {\nnodes = {%s}\nfailback = manual\nkeep-connections = %s\n%s\naddress %s/%d { device = front }\n}\n" % (
             names, time, "with = proxy" if everywhere else process, self.address, prefix))
