@@ -17,7 +17,7 @@ SERVER = """#!%s
 import socket, threading
 def serve(connection):
     with connection, connection.makefile("rb") as lines:
-        for _ in lines:
+        while lines.readline() == b"\\n":
             connection.sendall(socket.gethostname().encode())
 listener = socket.create_server(("::", %d), family=socket.AF_INET6, dualstack_ipv6=True)
 while True:
@@ -48,9 +48,9 @@ class Site:
         self.c.move_when_fit("web", "alpha")
         self.c.wait_group("web", "alpha")
 
-    def connect(self, count=1):
+    def connect(self, count=1, port=0):
         with concurrent.futures.ThreadPoolExecutor(1, initializer=enter_namespace, initargs=(self.client.netns_path,)) as pool:
-            return pool.submit(lambda: [socket.create_connection((self.address, PORT), 10) for _ in range(count)]).result()
+            return pool.submit(lambda: [socket.create_connection((self.address, PORT), 10, ("", port)) for _ in range(count)]).result()
 
     def move(self, name):
         self.c.move_when_fit("web", name)
@@ -121,6 +121,18 @@ def test_connections_survive_a_third_move_and_a_move_back(lab, cluster):
         assert {node: served_by(each) for node, each in connections.items()} == {node: {node} for node in connections}
     s.wait_kept(9, "alpha beta")
     s.check_only_owner_answers("gamma")
+
+
+def test_connection_survives_although_the_new_node_has_closed_one_with_the_same_ports(lab, cluster):
+    s = Site(lab, cluster)
+    with s.connect(port=20000)[0] as earlier:
+        earlier.sendall(b"quit\n")
+        assert earlier.recv(1) == b""
+    s.move("beta")
+    old = s.connect(port=20000)
+    assert served_by(old) == {"beta"}
+    s.move("alpha")
+    assert served_by(old) == {"beta"}
 
 
 def test_connections_are_reset_when_the_time_has_passed(lab, cluster):

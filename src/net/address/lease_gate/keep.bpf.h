@@ -29,7 +29,13 @@ struct segment {
         struct tcphdr tcp;
 };
 
-enum segment_kind { SEGMENT_NONE, SEGMENT_OF_CONNECTION, SEGMENT_FOR_LISTENER, SEGMENT_FOR_NOBODY };
+enum segment_kind {
+        SEGMENT_NONE,
+        SEGMENT_OF_CONNECTION,
+        SEGMENT_OF_CLOSED_CONNECTION,
+        SEGMENT_FOR_LISTENER,
+        SEGMENT_FOR_NOBODY
+};
 
 /* Returns false unless the packet is a whole TCP segment. */
 static __noinline bool read_segment(struct __sk_buff *skb, struct segment *s)
@@ -73,28 +79,35 @@ static __noinline enum segment_kind classify_segment(struct __sk_buff *skb)
         struct bpf_sock *socket = find_socket(skb, &s);
         if (!socket)
                 return SEGMENT_FOR_NOBODY;
-        bool has_connection =
-                socket->state != BPF_TCP_LISTEN ||
-                bpf_tcp_check_syncookie(socket, &s.ip, sizeof(s.ip), &s.tcp, sizeof(s.tcp)) == 0;
+        enum segment_kind kind = SEGMENT_OF_CONNECTION;
+        if (socket->state == BPF_TCP_TIME_WAIT)
+                kind = SEGMENT_OF_CLOSED_CONNECTION;
+        else if (socket->state == BPF_TCP_LISTEN &&
+                 bpf_tcp_check_syncookie(socket, &s.ip, sizeof(s.ip), &s.tcp, sizeof(s.tcp)) != 0)
+                kind = SEGMENT_FOR_LISTENER;
         bpf_sk_release(socket);
-        return has_connection ? SEGMENT_OF_CONNECTION : SEGMENT_FOR_LISTENER;
+        return kind;
 }
 
-/* On the owner: returns true if the packet has been sent to the keepers. A segment for a port without a
- * listener stays here, because it can belong to a connection that this node translates. */
+/* On the owner: sends the packet to the keepers if it can be theirs, and returns true if it is not also this
+ * node's. A segment for a port without a listener stays here, because it can belong to a connection that this
+ * node translates. If its connection is closed here, the client may have reused the port on a keeper. */
 static __noinline bool forward_to_keepers(struct __sk_buff *skb, const struct gate_key *key)
 {
         const struct gate_handover *h = bpf_map_lookup_elem(&gate_handovers, key);
-        __u8 own[ETH_ALEN];
+        __u8 macs[2 * ETH_ALEN]; /* The destination, which is this node, and the source. */
 
-        if (!h || h->ifindex != skb->ifindex || h->keeper_count == 0 ||
-            classify_segment(skb) != SEGMENT_FOR_LISTENER || bpf_skb_load_bytes(skb, 0, own, ETH_ALEN) != 0 ||
-            bpf_skb_store_bytes(skb, ETH_ALEN, own, ETH_ALEN, 0) != 0)
+        if (!h || h->ifindex != skb->ifindex || h->keeper_count == 0)
+                return false;
+        enum segment_kind kind = classify_segment(skb);
+        if ((kind != SEGMENT_FOR_LISTENER && kind != SEGMENT_OF_CLOSED_CONNECTION) ||
+            bpf_skb_load_bytes(skb, 0, macs, sizeof(macs)) != 0 ||
+            bpf_skb_store_bytes(skb, ETH_ALEN, macs, ETH_ALEN, 0) != 0)
                 return false;
         for (__u32 i = 0; i < GATE_KEEPERS_MAX; i++)
                 if (i < h->keeper_count && bpf_skb_store_bytes(skb, 0, h->keeper[i], ETH_ALEN, 0) == 0)
                         bpf_clone_redirect(skb, skb->ifindex, 0);
-        return true;
+        return kind == SEGMENT_FOR_LISTENER || bpf_skb_store_bytes(skb, 0, macs, sizeof(macs), 0) != 0;
 }
 
 /* On a keeper: returns true if the packet may pass. The keeper's own programs cannot reach the new owner while
@@ -105,8 +118,10 @@ static __noinline bool is_of_kept_connection(struct __sk_buff *skb, enum directi
 
         if (skb->ifindex == LOOPBACK_IFINDEX)
                 return true;
-        if (direction == INGRESS)
-                return classify_segment(skb) == SEGMENT_OF_CONNECTION;
+        if (direction == INGRESS) {
+                enum segment_kind kind = classify_segment(skb);
+                return kind == SEGMENT_OF_CONNECTION || kind == SEGMENT_OF_CLOSED_CONNECTION;
+        }
         return skb->ingress_ifindex != 0 || (read_segment(skb, &s) && (s.tcp.ack || !s.tcp.syn));
 }
 
