@@ -177,6 +177,10 @@ static void handle_prevote_request(struct cluster *c, uint8_t from, const struct
                      is_candidate_up_to_date(c, m) && !leader_prevents_vote(c, from);
 
         p->send_pending |= given != p->prevote_given || m->ballot.term != p->prevote_term;
+        /* A candidacy against an unfit leader ends with that leader's next message. */
+        p->send_pending |=
+                given && (c->role == ROLE_CANDIDATE ? c->replacing_leader && from < c->settings->self
+                                                    : has_active_leader(c) && c->leader != from);
         if (given)
                 resend_granted_vote(c, from);
         p->prevote_term = m->ballot.term;
