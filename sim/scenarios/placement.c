@@ -427,7 +427,7 @@ const struct scenario scenarios_placement[] = {
          test_room_is_made_for_failed_group},
         {"room-is-made-for-waiting-group",
          "two groups that are kept apart exchange their nodes if one node is not ready for its group",
-         {.nodes = 2, .groups = 3, .constraints = CONSTRAINT_APART},
+         {.nodes = 2, .groups = 3, .replicated = 1, .constraints = CONSTRAINT_APART},
          test_room_is_made_for_waiting_group},
         {"everywhere-goes-on-alone",
          "an 'everywhere' group runs without a quorum, and obeys standby and stop commands",

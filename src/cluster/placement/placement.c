@@ -665,7 +665,8 @@ static bool make_room(struct placement_context *s, const struct colocation_unit 
                     placement_eligibility_for_groups(s->q, u->groups, node) != wanted)
                         continue;
                 uint8_t other = find_other_node(s, v, node);
-                if (other == NODE_NONE)
+                /* If the waiting owner cannot take `v` either, it lacks its network. */
+                if (other == NODE_NONE || (waiting.to != NODE_NONE && other != waiting.to))
                         continue;
                 change_placement(s, v, other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM,
                                  ret);
@@ -723,8 +724,12 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
                 place_colocated_groups(&s, &s.unit[i], ret);
         for (const struct colocation_unit *u = s.unit; u < s.unit + s.unit_count; u++) {
                 enum placement_reason why = ret[u->main_group].reason;
-                if ((why == PLACEMENT_NO_CAPACITY || why == PLACEMENT_NO_NODE_READY) &&
-                    !make_room(&s, u, ELIGIBILITY_OK, ret) && u->groups & q->retried)
+                const struct cluster_group *lead = &settings->group[u->main_group];
+                /* A node that waits for its network soon gets it, but one that waits for data may never. */
+                bool lacks_data = why == PLACEMENT_NO_NODE_READY &&
+                                  (lead->promotable || lead->mirrors || lead->replicated);
+                if ((why == PLACEMENT_NO_CAPACITY || lacks_data) && !make_room(&s, u, ELIGIBILITY_OK, ret) &&
+                    u->groups & q->retried)
                         (void)make_room(&s, u, ELIGIBILITY_RETRY, ret);
         }
 }
