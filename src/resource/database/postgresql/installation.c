@@ -322,7 +322,7 @@ static void watch_server_exit(struct data_context *d, pid_t pid)
 void pg_read_pid_file(struct data_context *d)
 {
         struct pg_postmaster *r = &pg_get_engine(d)->postmaster;
-        char path[DATA_PATH_SIZE + 32], data[PATH_MAX], text[2048], *line[6] = {0}, *at = text;
+        char path[DATA_PATH_SIZE + 32], data[PATH_MAX], text[2048], *line[8] = {0}, *at = text;
         struct pg_postmaster was = *r;
 
         *r = (struct pg_postmaster){0};
@@ -338,6 +338,9 @@ void pg_read_pid_file(struct data_context *d)
                 r->pid = pid;
                 r->port = line[3] == NULL ? 0 : (uint16_t)atoi(line[3]);
                 text_copy(r->socket_dir, sizeof(r->socket_dir), line[4] == NULL ? "" : line[4]);
+                if (line[7] != NULL && strcmp(line[7], "stopping") == 0)
+                        r->stopping_since =
+                                pid == was.pid && was.stopping_since ? was.stopping_since : data_now_ms();
                 if (pid != was.pid)
                         watch_server_exit(d, pid);
         } else if (was.pid != 0 && d->wakeup_fd != -1 &&

@@ -12,15 +12,17 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define CONNECT_TIMEOUT_MS        500
-#define POSITION_SAVE_INTERVAL_MS 2000
-#define HOUSEKEEPING_INTERVAL_MS  5000
-#define DURABILITY_CHECK_MS       1000
-#define LSN_TOLERANCE             64 /* Equal WAL positions can differ by the size of a page header. */
+#define FOREIGN_SHUTDOWN_TIMEOUT_MS 30000
+#define CONNECT_TIMEOUT_MS          500
+#define POSITION_SAVE_INTERVAL_MS   2000
+#define HOUSEKEEPING_INTERVAL_MS    5000
+#define DURABILITY_CHECK_MS         1000
+#define LSN_TOLERANCE               64 /* Equal WAL positions can differ by the size of a page header. */
 
 void pg_save_engine_state(struct data_context *d)
 {
@@ -387,6 +389,21 @@ static bool was_left_running_as_primary(const struct data_context *d)
                !d->persistent.left && !d->promoting;
 }
 
+/* A shutdown that another program has begun can wait forever, and the replica cannot be restarted before its end. */
+static void end_foreign_shutdown_of_replica(struct data_context *d)
+{
+        struct pg_postmaster *p = &pg_get_engine(d)->postmaster;
+
+        if (d->desired.goal != DATA_GOAL_REPLICA || d->desired.alone || p->stopping_since == 0 ||
+            data_now_ms() < p->stopping_since + FOREIGN_SHUTDOWN_TIMEOUT_MS)
+                return;
+        data_log_event(
+                d,
+                "ending a shutdown of the replica that another program has begun, and that does not finish");
+        kill(p->pid, SIGQUIT);
+        p->stopping_since = 0;
+}
+
 static void inspect_server(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -403,6 +420,7 @@ static void inspect_server(struct data_context *d)
                 inspect_stopping_server(d);
                 return;
         }
+        end_foreign_shutdown_of_replica(d);
         if (!query_server_state(d)) {
                 /* The server is starting or slow, so keep reporting its previous state. */
                 bool was = d->previous.role == DATA_ROLE_PRIMARY ||

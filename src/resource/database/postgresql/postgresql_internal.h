@@ -61,8 +61,9 @@ struct pg_control_data {
 
 /* The running server, according to postmaster.pid. */
 struct pg_postmaster {
-        pid_t pid;        /* 0 if no server is running on this directory. */
-        bool has_orphans; /* The postmaster has exited, but some of its children have not. */
+        pid_t pid;               /* 0 if no server is running on this directory. */
+        bool has_orphans;        /* The postmaster has exited, but some of its children have not. */
+        uint64_t stopping_since; /* When the PID file was first seen to report a shutdown, or 0. */
         uint16_t port;
         char socket_dir[DATA_PATH_SIZE]; /* Directory of the Unix socket. */
 };
