@@ -142,6 +142,11 @@ struct address {
         uint32_t kept;
         instant keep_until;
         bool has_keepers; /* The lease filter forwards segments to other nodes. */
+        struct {
+                const char *action;
+                int error;
+                instant until;
+        } keep_failure;
 
         uv_timer_t timer;
         instant due[VIP_TASK_COUNT];

@@ -170,6 +170,9 @@ int address_release(struct address *a);
  * lease expires. The address is then released. It can also be acquired or released earlier. Returns false, and
  * leaves the address held, if it has no connection or the lease filter is not in effect. */
 bool address_keep_connections(struct address *a, instant until);
+/* Returns true, with the reason in `text`, if this node cannot keep or forward connections, or has just failed
+ * to. */
+bool address_find_keep_obstacle(const struct address *a, char *text, size_t size);
 /* Returns the number of connections that are still kept, which is a lower bound if it is large. */
 uint32_t address_kept_connections(const struct address *a);
 /* Sets the MAC addresses of the other nodes that keep connections of the address. */

@@ -1,12 +1,15 @@
 """Established connections continue on the former node after a switchover (setting keep-connections)."""
 import concurrent.futures
+import resource
 import socket
 import sys
 
 import pytest
 
 from lab import Asker, now, wait_for
+from lab.gate import CLSACT_ONLY
 from lab.haven import NAMES, haven_program
+from lab.health import wait_cleared, wait_problem
 from lab.rtnl import enter_namespace
 from test_detach import program
 
@@ -180,6 +183,33 @@ def test_hung_former_node_loses_its_permission_in_the_kernel(lab, cluster):
     for pid in frozen:
         alpha.thaw(pid)
     wait_for(lambda: not alpha.machine.holds(s.address), 30, "alpha has removed the address")
+
+
+def test_node_without_a_complete_filter_is_reported(lab, cluster):
+    s = Site(lab, cluster)
+    beta = s.c["beta"]
+    beta.stop()
+    beta.machine.run("ip", "link", "add", "old0", "type", "veth", "peer", "name", "old1")
+    beta.machine.run("tc", "qdisc", "add", "dev", "old1", "ingress")
+    beta.wrap = CLSACT_ONLY
+    beta.start()
+    assert "lease filter" in wait_problem(s.c, "connections-not-kept", node="beta")["cause"]
+    beta.machine.run("ip", "link", "del", "old0")
+    wait_cleared(s.c, "connections-not-kept")
+
+
+def test_connections_survive_a_failure_to_count_them(lab, cluster):
+    s = Site(lab, cluster)
+    old, core = s.connect(3), s.c["alpha"].pid("core")
+    s.move("beta")
+    s.wait_kept(3, "alpha")
+    limit = resource.prlimit(core, resource.RLIMIT_NOFILE)
+    resource.prlimit(core, resource.RLIMIT_NOFILE, (3, limit[1]))
+    assert "cannot count" in wait_problem(s.c, "connections-not-kept", ["beta"], node="alpha")["cause"]
+    resource.prlimit(core, resource.RLIMIT_NOFILE, limit)
+    assert served_by(old) == {"alpha"}
+    close(old)
+    s.wait_kept(0)
 
 
 @pytest.mark.parametrize("command", [("stop", "web"), ("restart",)], ids=["stop", "restart"])

@@ -9,6 +9,15 @@
 
 #define NOTE_NAME_SIZE (IP_TEXT_SIZE + NAME_SIZE + 16)
 
+/* Manual: A group has `keep-connections`, but the node cannot keep or forward the connections of a virtual IP. A
+ * switchover still works, but resets them. */
+static const struct problem_type connections_not_kept = {
+        .code = "connections-not-kept",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy = "correct the reported cause, or remove 'keep-connections' from the group",
+};
+
 static const char *format_note_name(const struct core *core, const struct config_resource *r, int node,
                                     char name[static NOTE_NAME_SIZE])
 {
@@ -30,21 +39,31 @@ static void publish_mac(struct core *core, const struct config_resource *r, cons
                 (void)core_attribute_ops.put(core, name, text);
 }
 
+static bool get_mac(struct core *core, const struct config_resource *r, int node, struct mac *ret_mac)
+{
+        char name[NOTE_NAME_SIZE];
+        const char *text = core_attribute_ops.get(core, format_note_name(core, r, node, name));
+        struct ether_addr mac;
+
+        if (!text || !ether_aton_r(text, &mac))
+                return false;
+        memcpy(ret_mac->bytes, &mac, sizeof(ret_mac->bytes));
+        return true;
+}
+
+static bool is_keeper(const struct core *core, int group, int node)
+{
+        return cluster_kept_connections(core->cluster, (uint8_t)group, (uint8_t)node) > 0;
+}
+
 static void set_keepers(struct core *core, int group, const struct config_resource *r, struct address *a)
 {
         struct mac keeper[NODES_MAX];
-        char name[NOTE_NAME_SIZE];
         size_t count = 0;
 
-        for (int i = 0; i < (int)core->config->node_count; i++) {
-                if (i == core->self ||
-                    cluster_kept_connections(core->cluster, (uint8_t)group, (uint8_t)i) == 0)
-                        continue;
-                const char *text = core_attribute_ops.get(core, format_note_name(core, r, i, name));
-                struct ether_addr mac;
-                if (text && ether_aton_r(text, &mac))
-                        memcpy(keeper[count++].bytes, &mac, sizeof(keeper->bytes));
-        }
+        for (int i = 0; i < (int)core->config->node_count; i++)
+                if (i != core->self && is_keeper(core, group, i) && get_mac(core, r, i, &keeper[count]))
+                        count++;
         address_set_keepers(a, keeper, count);
 }
 
@@ -69,4 +88,50 @@ void core_keep_update(struct core *core, int group)
                 core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_KEPT,
                                                                   .group = (uint8_t)group,
                                                                   .kept = kept});
+}
+
+static bool find_obstacle(struct core *core, int group, const struct config_resource *r,
+                          const struct address *a, char text[static PROBLEM_TEXT_SIZE])
+{
+        struct mac mac;
+
+        if (address_find_keep_obstacle(a, text, PROBLEM_TEXT_SIZE))
+                return true;
+        for (int i = 0; i < (int)core->config->node_count; i++)
+                if ((i == core->self || is_keeper(core, group, i)) && !get_mac(core, r, i, &mac)) {
+                        text_format(text, PROBLEM_TEXT_SIZE, "the MAC address of %s has not been published",
+                                    core->config->node[i].name);
+                        return true;
+                }
+        return false;
+}
+
+static void raise_group_problem(struct core *core, int group, struct problem_sink to)
+{
+        const struct config_group *g = &core->config->group[group];
+        char object[PROBLEM_OBJECT_SIZE], text[PROBLEM_TEXT_SIZE];
+        size_t n = 0;
+
+        text_format(object, sizeof(object), "group %s", g->name);
+        to.group = g->name;
+        to.object = object;
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
+                struct address *a =
+                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : NULL;
+                if (a && find_obstacle(core, group, r, a, text)) {
+                        problem_raise(&to, &connections_not_kept,
+                                      "a switchover to or from %s resets the connections of %s: %s", to.node,
+                                      r->name, text);
+                        return;
+                }
+        }
+}
+
+void core_keep_raise_problems(struct core *core, const struct problem_sink *to)
+{
+        for (int i = 0; i < (int)core->config->group_count; i++) {
+                const struct config_group *g = &core->config->group[i];
+                if (g->keep_connections.us && memchr(g->node, core->self, g->node_count))
+                        raise_group_problem(core, i, *to);
+        }
 }

@@ -1,8 +1,10 @@
 /* Connects the kept connections of the state machine (cluster/groups/keep.h) to the addresses. */
 #pragma once
 
+#include "base/problem/problem.h"
 #include "daemon/core/core.h"
 
 /* Reports the connections that this node keeps of the group, and tells its addresses which other nodes keep
  * some. Call this before the group starts, before its release is reported, and once a second. */
 void core_keep_update(struct core *core, int group);
+void core_keep_raise_problems(struct core *core, const struct problem_sink *to);

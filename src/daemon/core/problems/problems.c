@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
+#include "daemon/core/group/keep.h"
 #include "daemon/core/group/verification.h"
 #include "daemon/core/problems/inspection.h"
 
@@ -128,6 +129,7 @@ static void run_problem_checks(struct core *core, const struct problem_sink *to)
         core_raise_failover_risk_problems(core, to);
         core_freezing_raise_problems(core, to);
         core_raise_address_problems(core, to);
+        core_keep_raise_problems(core, to);
         core_raise_arbiter_problems(core, to);
         core_raise_link_problems(core, to);
         engine_report_problems(core->engine, to);

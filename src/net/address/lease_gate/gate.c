@@ -173,7 +173,8 @@ int lease_gate_set_keepers(struct lease_gate *g, const struct ip *ip, unsigned i
         if (r < 0 || bpf_map_lookup_elem(g->addresses, &key, &entry) != 0 || entry.mode != GATE_LEASED)
                 return r;
         entry.has_handover = count > 0;
-        return set_address_entry(g, ip, &entry);
+        r = set_address_entry(g, ip, &entry);
+        return r == 0 && count > GATE_KEEPERS_MAX ? -E2BIG : r;
 }
 
 void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served)
