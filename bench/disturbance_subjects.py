@@ -171,7 +171,6 @@ class Keepalived(SlowService):
 
 class Pacemaker(SlowService):
     name, title = "pacemaker", "Pacemaker"
-    packages = pacemaker.Pacemaker.packages + ("pacemaker-cli-utils",)
     programs = ("pacemakerd", "corosync", "crm_mon")
 
     def start_product(self) -> None:

@@ -193,7 +193,7 @@ class Keepalived(Site):
 
 class Pacemaker(Site):
     name, title = "pacemaker", "Pacemaker"
-    packages = ("nginx", "curl", "pacemaker-cli-utils") + pacemaker.Pacemaker.packages
+    packages = ("nginx", "curl") + pacemaker.Pacemaker.packages
     programs = ("nginx", "curl", "pacemakerd", "corosync", "crm_mon")
 
     @classmethod

@@ -59,7 +59,7 @@ STATE = ("cib", "pengine", "blackbox", "cores")
 class Pacemaker(Subject):
     name = "pacemaker"
     title = "Pacemaker, default"
-    packages = ("pacemaker", "corosync", "resource-agents")
+    packages = ("pacemaker", "pacemaker-cli-utils", "corosync", "resource-agents")
     settle_max = 120
     resources = RESOURCES
     not_applicable = {"service-killed": "the service is not its business",
