@@ -143,6 +143,17 @@ def test_the_effects_are_predicted(site):
     wait_for(lambda: ":7002" in c.machine(owner).run("ss", "-Hltn").stdout, 30, "the changed process")
 
 
+def test_a_slow_restart_of_a_dependent_group_is_predicted_and_is_no_failure(site):
+    c = site()
+    text = c.text + """group slow { nodes = {alpha, beta}  with = web  after = web
+        process late { command = "%s - 7003"  ready-after = 4s }
+        check tcp { address = 127.0.0.1  port = 7002  interval = 200ms }
+        %s }\n""" % (tool("echo"), c.process(7002, "checked"))
+    c.apply("alpha", text)
+    c.wait_status(lambda s: [g.get("verification") for g in s["groups"]] == ["passed"] * 2, "both groups are verified")
+    assert "group slow can restart, because it starts after group web" in c.apply("alpha", text.replace("7001", "7004")).stdout
+
+
 def test_what_one_node_refuses_changes_no_node(site):
     c = site()
 

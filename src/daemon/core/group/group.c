@@ -387,7 +387,9 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                         break;
                 }
                 log_check_change(core, group, (int)(check - g->check), false, text);
-                core_verification_on_failure(core, group);
+                /* A check is expected to fail during a restart, and begins again afterwards. */
+                if (!engine_is_restarting(core->engine, group))
+                        core_verification_on_failure(core, group);
                 on_check_down(core, group, bit, text);
                 break;
         }

@@ -82,6 +82,45 @@ static json_t *describe_restart(const json_t *resources, bool alone)
                                   : ", and can restart the resources that are listed later");
 }
 
+static bool has_only_addresses(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind != RESOURCE_ADDRESS)
+                        return false;
+        return true;
+}
+
+/* Returns whether a restart of `first` includes `g`, which starts after it. */
+static bool restarts_with(const struct admin_session *s, const struct config_group *g,
+                          const struct config_group *first)
+{
+        for (char *const *name = g->restart_with; name && *name; name++)
+                if (strcmp(*name, first->name) == 0)
+                        return true;
+        return g->everywhere || first->everywhere ||
+               strcmp(find_group_owner(s->status, g->name), find_group_owner(s->status, first->name)) == 0;
+}
+
+/* Returns a changed group whose restart includes `g`, or NULL. `seen` has the groups that have been examined. */
+static const char *find_restart_cause(const struct admin_session *s, const struct config *fresh,
+                                      const json_t *changed, const struct config_group *g, uint64_t *seen)
+{
+        for (char *const *name = g->after; name && *name; name++) {
+                int i = config_find_group(fresh, *name), old = config_find_group(s->config, *name);
+                if (i < 0 || old < 0 || *seen >> i & 1 || !restarts_with(s, g, &fresh->group[i]))
+                        continue;
+                *seen |= 1ULL << i;
+                if (json_object_get(changed, *name) &&
+                    !changes_only_independent_resources(&s->config->group[old], &fresh->group[i]) &&
+                    !(has_only_addresses(&s->config->group[old]) && has_only_addresses(&fresh->group[i])))
+                        return *name;
+                const char *cause = find_restart_cause(s, fresh, changed, &fresh->group[i], seen);
+                if (cause)
+                        return cause;
+        }
+        return NULL;
+}
+
 json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
                               const json_t *changed)
 {
@@ -97,6 +136,9 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                            *best = preferred_node(fresh, &placed[1], i);
                 int node = owner[0] ? config_find_node(fresh, owner) : -1;
                 const json_t *resources = json_object_get(changed, g->name);
+                const char *cause = has_only_addresses(g)
+                                            ? NULL
+                                            : find_restart_cause(s, fresh, changed, g, &(uint64_t){0});
 
                 if (old < 0)
                         add_effect(effects, g->name, "added", json_string("is added"));
@@ -110,6 +152,9 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                         add_effect(effects, g->name, "restarts",
                                    describe_restart(resources, changes_only_independent_resources(
                                                                        &s->config->group[old], g)));
+                else if (cause)
+                        add_effect(effects, g->name, "restarts",
+                                   json_sprintf("can restart, because it starts after group %s", cause));
                 else
                         add_effect(effects, g->name, "stays", json_string("is not interrupted"));
         }
