@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shutil
+import sys
 
 import pytest
 from lab import wait_for
@@ -28,11 +29,40 @@ group web {
 {%% if second is defined %%}
 group second { nodes = {beta, alpha}  address {{ second }}/24 { device = front } }
 {%% endif %%}
+{%% if proxy is defined %%}
+group proxy {
+    nodes = {alpha, beta}
+    keep-connections = 5m
+    address {{ proxy }}/24 { device = front }
+    check http { url = http://127.0.0.1:8080/haproxy-alive  everywhere = yes }
+}
+{%% endif %%}
 """ % ADDRESS
-SECOND = "10.77.0.112"
+SECOND, PROXY = "10.77.0.112", "10.77.0.113"
+HAPROXY = """defaults
+    timeout client 10s
+    timeout connect 10s
+    timeout server 10s
+frontend web
+    mode http
+    bind :8080
+    monitor-uri /haproxy-alive
+    http-request return status 200 content-type text/plain string %s
+"""
+# Keeps four connections open at all times, each for five seconds, and exits at the first failure.
+REQUESTS = """import http.client, time
+connections = []
+for turn in range(20000):
+    if turn %% 25 == 0:
+        connections = connections[-3:] + [http.client.HTTPConnection("%s", 8080, timeout=10)]
+    for connection in connections:
+        connection.request("GET", "/")
+        print(connection.getresponse().read().decode(), flush=True)
+    time.sleep(0.05)
+""" % PROXY
 # The installation must not start sshd, because it runs in this machine's network. The servers have no route to the mirror.
 INSTALL_SSH = """printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod 755 /usr/sbin/policy-rc.d
-apt-get update; apt-get install -y --no-install-recommends openssh-server python3 python3-apt
+apt-get update; apt-get install -y --no-install-recommends openssh-server python3 python3-apt haproxy
 rm -r /usr/sbin/policy-rc.d /var/lib/apt/lists/*"""
 # The servers share this machine's kernel, but Ansible recognizes a reboot by a new boot ID.
 BOOT_ID_UNIT = """[Unit]
@@ -157,8 +187,24 @@ def reboot(site, client):
     assert site.boots() == [2, 3] and node_states(beta) == ["online", "standby"]
 
 
+def reboot_proxies(site, client):
+    """The HAProxy pair of docs/haproxy.md."""
+    alpha, before = site.servers[0], site.boots()
+    alpha.sh("haven online --wait beta")
+    for server in site.servers:
+        server.sh("echo '%s' >/etc/haproxy/haproxy.cfg; systemctl enable haproxy; systemctl restart haproxy" % (HAPROXY % server.name))
+    site.play("cluster.yml", haven_debs=[], proxy=PROXY)
+    requests = client.start("requests", sys.executable, "-c", REQUESTS)
+    wait_for(requests.output, 60, "the first answer")
+    site.play("reboot.yml")
+    print("during the reboot of the proxies:", len(requests.output().split()), "requests")
+    assert site.boots() == [count + 1 for count in before] and node_states(alpha) == ["online", "online"]
+    assert requests.alive() and set(requests.output().split()) == {"alpha", "beta"}, requests.output()[-2000:]
+
+
 def test_the_role_installs_changes_and_reboots_a_cluster(lab, packages, server_root):
     site, client = Site(lab, packages["now"], server_root), lab.add_client()
     install(site)
     change(site, client)
     reboot(site, client)
+    reboot_proxies(site, client)
