@@ -317,10 +317,10 @@ def test_what_somebody_writes_on_the_other_node_gives_way(pair, rows):
     before = {text: there.text("havend.log").count(text) for text in ("split brain: replacing", "snapshot of that data failed")}
     replaced = None
     if LVM:  # in the middle of the snapshot
-        replaced = there.start("""until pgrep -f 'lvm lvcreate' || grep 'is kept as' %s/havend.log; do sleep 0.2; done
+        kept_since = "[ $(grep -c 'is kept as' %s/havend.log) -gt %d ]" % (there.directory, there.text("havend.log").count("is kept as"))
+        replaced = there.start("""until pgrep -f 'lvm [l]vcreate' || %s; do sleep 0.2; done
             # one of a busy computer may take longer than is waited for, and nothing is changed then
-            until %s -s /run/haven/haven.sock restart || grep 'is kept as' %s/havend.log; do sleep 5; done""" % (
-                there.directory, haven_program(), there.directory))
+            until %s -s /run/haven/haven.sock restart || %s; do sleep 5; done""" % (kept_since, haven_program(), kept_since))
     write_beside(pair, rows, there, "one")
     wait_said("split brain: replacing")
     if replaced:
