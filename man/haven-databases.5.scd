@@ -32,7 +32,7 @@ true for the primary and each synchronous replica. The members "asynchronous", "
 ## postgresql
 
 A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the group must have the same PostgreSQL version, 13 or later
-(the test suite runs 15, and repeats the tests of replication, slots and a power cut with 18). *haven-postgresql*(5) describes the
+(the test suite runs 15, a reboot with 14 and 18, and replication, slots and a power cut with 18). *haven-postgresql*(5) describes the
 parameters that haven overrides, and how haven treats the server's data.
 
 *data* = _PATH_
@@ -79,6 +79,9 @@ parameters that haven overrides, and how haven treats the server's data.
 *hang-timeout* = _TIME_
 	A primary that does not respond, or refuses clients, for this long is killed; see *Hung primary*. 0s disables this failover.
 	Range: 0s to 1h. Default: 20s.
+
+*manual-restart* = *yes*|*no*
+	With *yes*, haven only reports a server that needs a restart after a package upgrade. See *Package upgrades*. Default: no.
 
 *start-timeout* = _TIME_
 	Time allowed for the server to accept writes as the primary. It also limits a switchover's wait for the replica. Range: 1s to 1h.
@@ -131,6 +134,9 @@ MySQL and Percona Server are not supported, and are refused without any change. 
 
 *hang-timeout* = _TIME_
 	As for *postgresql*. Range: 0s to 1h. Default: 20s.
+
+*manual-restart* = *yes*|*no*
+	As for *postgresql*. Default: no.
 
 *start-timeout* = _TIME_
 	As for *postgresql*. Range: 1s to 1h. Default: 1m.
@@ -297,6 +303,35 @@ haven ends database sessions that would delay a promotion or a shutdown, and log
   their connections.
 
 A failover ends the blocking sessions at once, and a switchover after half a second.
+
+# THE SERVER'S PACKAGE
+
+## The replaced unit
+
+haven starts the server itself, with the *Environment*, *EnvironmentFile* and *Limit* settings of the systemd unit that would otherwise run
+it. That unit is _postgresql@VERSION-NAME_ in Debian's layout, _postgresql_ or _postgresql-VERSION_ for data in _/var/lib/pgsql_, and
+_mariadb_ for a server with the default option file. MariaDB also gets the options in *MYSQLD_OPTS*, and PostgreSQL the variables in Debian's
+file _environment_. *haven check* lists your other changes to the unit, which haven ignores.
+
+Changes apply at the server's next start. After raising a limit, or changing a file that only root can read, run *haven restart* first.
+
+## Mounts
+
+The server does not start, and haven creates or copies no data, while one of these is not mounted:
+
+- The file system that last held the data. To continue without it, run *haven database rebuild*.
+- An entry of _/etc/fstab_ that contains the data directory, or a path in the unit's *RequiresMountsFor*.
+
+## Package upgrades
+
+When the program of a running server has been replaced and the package manager has exited, haven restarts the server. A replica restarts in
+place. The primary switches over to a synchronous replica that needs no restart, and then restarts as a replica. Clients lose their
+connections once, or twice if the nodes are upgraded at different times or the group fails back.
+
+The restart waits during maintenance mode, a pause of replay and a long write, and while the server's configuration is invalid or no replica
+can take over. *haven health* then reports *data-restart-pending*.
+
+If MariaDB's data is from an earlier release series, haven runs *mariadb-upgrade* on that node after the server has started.
 
 # MARIADB
 

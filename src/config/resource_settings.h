@@ -113,6 +113,7 @@ struct config_database_resource {
         struct config_replica replica[NODES_MAX]; /* Sorted by name; see resource/replicas.h. */
         size_t replica_count;
         bool synchronous_strict;
+        bool manual_restart;
         char user[32]; /* The user that runs the server. */
 };
 

@@ -51,7 +51,7 @@ lab_files = [
   'cluster/upgrade', 'resource/filesystem', 'resource/shared_forms', 'quorum/fence', 'quorum/fence_plugins', 'quorum/unfence',
   'cluster/locks', 'cluster/lock_cgroups', 'tools/forms', 'cluster/groups', 'cluster/group_policies', 'cluster/migration',
   'resource/libvirt', 'cluster/maintenance', 'cluster/many', 'tools/applications', 'resource/database/database_operations',
-  'resource/database/database_upgrade', 'resource/database/database_kept_data',
+  'resource/database/database_upgrade', 'resource/database/database_packages', 'resource/database/database_kept_data',
   'resource/database/postgresql_fetch',
   'resource/database/database_guides', 'resource/database/database_frozen', 'resource/database/postgresql_history', 'net/bgp', 'net/serial',
   'monitor/local_services', 'net/routes', 'tools/router',

@@ -102,6 +102,7 @@ struct core {
                 uint32_t id[GROUPS_MAX];
         } unable,          /* the group's resources cannot run on this node */
                 disk_full, /* the group's database has run out of disk space */
+                upgraded,  /* the group's database server is to be restarted with a new program */
                 outdated,  /* another node has newer data of the group */
                 unserved, /* a check with `everywhere`, or a local instance that the group needs, is not up */
                 lagging,  /* the group reads from a local replica that lags too much */
@@ -331,6 +332,7 @@ void core_health_set_runnable(struct core *core, int group, bool fit, const char
 void core_health_set_data_outdated(struct core *core, int group, bool lesser, const char *text);
 /* Records whether the group's database has run out of disk space on this node. */
 void core_health_set_disk_full(struct core *core, int group, bool full);
+void core_health_set_upgraded(struct core *core, int group, bool upgraded);
 /* How suitable this node is for a group that reads another group's database (setting `reads`):
  *
  *   READ_SOURCE_REPLICA  The local replica is readable.

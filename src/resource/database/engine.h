@@ -194,9 +194,12 @@ void data_job_terminate(struct data_context *d);
 void data_job_clear(struct data_context *d);
 /* These functions start and terminate the second background child process, d->side_job. data_side_job_start()
  * returns 0 or a negative errno. data_side_job_terminate() does not wait for the job to exit. */
-int data_side_job_start(struct data_context *d, const char *name, char *const argv[]);
+int data_side_job_start(struct data_context *d, const char *name, char *const argv[],
+                        char *const environment[]);
 void data_side_job_terminate(struct data_context *d);
 
+/* Reads the replaced unit again (unit.h), and logs what cannot be applied. Call this before preparing a start. */
+void data_server_read_unit(struct data_context *d);
 /* Starts the server in a new session, with its standard output and error appended to the file `log`. Returns
  * 0 or a negative errno. */
 int data_server_start(struct data_context *d, char *const argv[], char *const environment[], const char *log);

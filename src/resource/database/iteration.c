@@ -10,8 +10,10 @@
 #include "resource/database/disk_space.h"
 #include "resource/database/error_text.h"
 #include "resource/database/hang_detection.h"
+#include "resource/database/mounts.h"
 #include "resource/database/operation.h"
 #include "resource/database/process.h"
+#include "resource/database/upgrade.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -246,11 +248,22 @@ static void update_data_marker_file(struct data_context *d)
         }
 }
 
+/* Keeps the server stopped while a mount is missing. */
+static enum data_step_result run_as_replica(struct data_context *d)
+{
+        if (!data_mounts_are_missing(d))
+                return d->engine->step_as_replica(d);
+        if (d->engine->step_to_shutdown(d) == DATA_STEP_PENDING)
+                return DATA_STEP_PENDING;
+        (void)data_mounts_are_missing(d);
+        return DATA_STEP_FAILED;
+}
+
 /* Runs the server read-only without a replication source, so that it can be promoted as soon as that is
  * allowed. */
 static enum data_step_result stay_read_only_until_promotion(struct data_context *d, const char *why)
 {
-        enum data_step_result step = d->engine->step_as_replica(d);
+        enum data_step_result step = run_as_replica(d);
 
         if (step == DATA_STEP_DONE)
                 data_set_status(d, "%s", why);
@@ -278,7 +291,7 @@ static enum data_step_result step_as_primary(struct data_context *d)
         if (d->observed.role == DATA_ROLE_PRIMARY && epoch_is_none(d->observed.epoch))
                 /* The server accepts writes although the cluster has not made it the primary, so demote
                  * it. */
-                return d->engine->step_as_replica(d);
+                return run_as_replica(d);
         if (order < 0 || (order == 0 && d->persistent.left))
                 return stay_read_only_until_promotion(
                         d,
@@ -295,6 +308,8 @@ static enum data_step_result step_as_primary(struct data_context *d)
                 return stay_read_only_until_promotion(
                         d,
                         "not creating an empty database, because this node had data that is now missing; check that the data disk is mounted");
+        if (d->inspection.pid == 0 && data_mounts_are_missing(d))
+                return DATA_STEP_FAILED;
         if (d->observed.role == DATA_ROLE_REPLICA)
                 data_kill_blocking_sessions(d);
         return d->engine->step_as_primary(d);
@@ -309,7 +324,7 @@ static enum data_step_result step_as_replica(struct data_context *d)
         const struct data_desired_state *w = &d->desired;
 
         if (w->owner == DATA_NO_NODE || w->owner == d->settings.self)
-                return d->engine->step_as_replica(d);
+                return run_as_replica(d);
         int order = strcmp(w->document, m->followed);
 
         if (order < 0) {
@@ -334,7 +349,7 @@ static enum data_step_result step_as_replica(struct data_context *d)
                         return DATA_STEP_FAILED;
                 }
         }
-        return d->engine->step_as_replica(d);
+        return run_as_replica(d);
 }
 
 static enum data_step_result step_toward_goal(struct data_context *d)
@@ -475,7 +490,9 @@ uint32_t data_run_iteration(struct data_context *d)
                 data_disk_is_nearly_full(d->settings.data, d->engine->log_directory, d->previous.full);
         update_primary_epoch(d);
         validate_local_data(d);
+        data_mounts_inspect(d);
         update_data_marker_file(d);
+        data_upgrade_inspect(d);
         /* If the role has changed or the replica has caught up, report that now. Other nodes are waiting for
          * it, and the following step may block. */
         if (d->observed.role != seen || !epoch_equal(d->observed.caught_up, d->previous.caught_up))

@@ -8,6 +8,7 @@
 #include "resource/database/iteration.h"
 #include "resource/database/operation.h"
 #include "resource/database/process.h"
+#include "resource/database/unit.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -195,6 +196,7 @@ static void initialize_process(const char *engine)
         }
         context.settings = read.settings;
         data_oom_prepare();
+        data_unit_open(engine, &context.settings);
         switch_to_user(context.settings.user, engine);
         data_oom_protect(false);
         umask(077);
@@ -287,6 +289,8 @@ static int run_config_check(const char *engine)
                         "haven-data: cannot start, because havend passed no valid settings on standard input");
         context.settings = given.settings;
         context.ipc_fd = -1;
+        data_unit_open(engine, &context.settings);
+        data_unit_print_differences();
         switch_to_user(context.settings.user, engine);
         umask(077);
         load_engine(engine);

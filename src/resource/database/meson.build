@@ -9,16 +9,16 @@ data_configure = declare_dependency(link_with: data_configure_lib, dependencies:
 # Manages a database server. Each engine is a plugin, so that its client library is loaded only when it is used.
 # The program exports the code that the engines share.
 helpers += {'haven-data': {
-  'sources': files('catch_up.c', 'disk_space.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c', 'operation.c', 'process.c',
-                   'replay_pause.c'),
-  'dependencies': [data_ipc, cc.find_library('dl', required: false)],
+  'sources': files('catch_up.c', 'disk_space.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c', 'mounts.c', 'operation.c',
+                   'process.c', 'replay_pause.c', 'unit.c', 'unit_syntax.c', 'upgrade.c'),
+  'dependencies': [child_blocking, data_ipc, cc.find_library('dl', required: false)],
   'link_whole': [helper_lib, data_ipc_lib],
   'export_dynamic': true,
 }}
 if pq.found()
   plugins += {'haven-data-postgresql': {
     'sources': files('postgresql/adopt.c', 'postgresql/installation.c', 'postgresql/operations.c', 'postgresql/postgresql.c',
-                     'postgresql/server.c', 'postgresql/sessions.c', 'postgresql/sql.c', 'postgresql/warnings.c',
+                     'postgresql/server.c', 'postgresql/sessions.c', 'postgresql/sql.c', 'postgresql/warnings.c', 'postgresql/environment.c',
                      'postgresql/config/check.c', 'postgresql/config/compare.c', 'postgresql/config/durability.c',
                      'postgresql/config/hba.c', 'postgresql/config/limits.c', 'postgresql/config/overrides.c', 'postgresql/config/parser.c',
                      'postgresql/config/readiness.c', 'postgresql/config/required_files.c', 'postgresql/config/settings.c',
@@ -51,7 +51,7 @@ if mariadb.found()
                      'mariadb/replication/binlog.c', 'mariadb/replication/gtid.c', 'mariadb/replication/peer.c',
                      'mariadb/replication/primary.c', 'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c',
                      'mariadb/replication/strict_mode.c', 'mariadb/replication/history.c', 'mariadb/replication/fetch.c',
-                     'mariadb/outside_run.c'),
+                     'mariadb/outside_run.c', 'mariadb/upgrade.c'),
     'dependencies': [child_blocking, data_ipc, sodium, mariadb.as_system()],
   }}
   # Clones the data to a node that has none.

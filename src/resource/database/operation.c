@@ -6,6 +6,8 @@
 #include "resource/database/operation.h"
 
 #include "base/text.h"
+#include "resource/database/mounts.h"
+#include "resource/database/upgrade.h"
 
 #include <poll.h>
 #include <string.h>
@@ -151,7 +153,7 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         case DATA_OP_RESUME: return data_pause_end(d);
         case DATA_OP_CHECK_RESTART: return engine->check_restart(d, &report.lowers_limits);
         case DATA_OP_RESTART: return engine->check_restart(d, &unused);
-        case DATA_OP_REBUILD: return engine->rebuild_begin(d, call->accept_loss);
+        case DATA_OP_REBUILD: return data_mounts_forget(d) && engine->rebuild_begin(d, call->accept_loss);
         case DATA_OP_ADOPT:
                 if (!data_job_is_running(d))
                         data_job_clear(
@@ -307,11 +309,46 @@ static bool has_pending_core_message(const struct data_context *d)
         return poll(&(struct pollfd){.fd = d->ipc_fd, .events = POLLIN}, 1, 0) > 0;
 }
 
+static bool may_restart_for_upgrade(struct data_context *d)
+{
+        char status[DATA_TEXT_SIZE];
+        bool unused;
+
+        if (d->observed.upgrade != DATA_UPGRADE_DUE || d->observed.role != DATA_ROLE_REPLICA ||
+            report.state == DATA_OP_STATE_RUNNING || data_job_is_running(d))
+                return false;
+        memcpy(status, d->observed.text, sizeof(status));
+        bool possible = d->engine->operations->check_restart(d, &unused);
+        if (possible)
+                data_log_event(d, "restarting the replica, because its program was replaced");
+        else
+                data_upgrade_postpone(d->observed.text);
+        memcpy(d->observed.text, status, sizeof(status));
+        return possible;
+}
+
+/* Stops a replica whose program was replaced. The usual step then starts it again. A replica that is about to
+ * be promoted, or that has no primary, keeps running. */
+static enum data_step_result step_or_stop_for_upgrade(
+        struct data_context *d, enum data_step_result (*usual_step)(struct data_context *d))
+{
+        static pid_t stopping;
+
+        if (stopping != d->inspection.pid)
+                stopping = 0;
+        if (stopping == 0 && data_should_replicate_from_peer(d) && epoch_is_none(d->desired.switchover) &&
+            may_restart_for_upgrade(d))
+                stopping = d->inspection.pid;
+        if (stopping == 0)
+                return usual_step(d);
+        return d->engine->step_to_shutdown(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
+}
+
 static enum data_step_result run_operation_step(struct data_context *d,
                                                 enum data_step_result (*usual_step)(struct data_context *d))
 {
         if (!is_disruptive_op_running())
-                return usual_step(d);
+                return step_or_stop_for_upgrade(d, usual_step);
         if (find_cancel_reason(d) != NULL) {
                 abort_operation(d, find_cancel_reason(d));
                 return usual_step(d);

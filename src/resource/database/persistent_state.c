@@ -87,6 +87,8 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
                   json_is_string(json_object_get(json, "note"))
                           ? json_string_value(json_object_get(json, "note"))
                           : "");
+        if (json_has_string(json, "data", s->data))
+                text_copy(m.mount, sizeof(m.mount), json_get_string(json, "mount"));
         const char *followed = json_string_value(json_object_get(json, "followed"));
         text_copy(m.followed, sizeof(m.followed), followed == NULL ? "" : followed);
         if (!is_for_this_resource(s, json) || !parse_epoch_member(json, "epoch", &m.epoch) ||
@@ -149,6 +151,8 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
         json_object_set_new(json, "left", json_boolean(m->left));
         set_epoch_member(json, "choice", m->choice);
         json_object_set_new(json, "restored", json_boolean(m->restored));
+        if (m->mount[0])
+                json_object_set_new(json, "mount", json_string(m->mount));
         json_object_set_new(json, "note", json_string(m->note));
         return save_json_file(s->memory, json);
 }

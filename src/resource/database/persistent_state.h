@@ -36,6 +36,7 @@ struct data_persistent_state {
         /* The operator's choice from which the local data derives (desired.choice, keep_data.h). */
         struct epoch choice;
         bool restored; /* `haven database adopt` has begun, and the cluster has not started with the data yet. */
+        char mount[DATA_PATH_SIZE];       /* The mount point that held verified data; "" for the root. */
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
 

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "resource/database/unit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -47,34 +48,35 @@ void data_oom_protect(bool on)
                 (void)!pwrite(oom_score_fd, value, strlen(value), 0);
 }
 
-/* Builds a child's environment from `added` and a few basic variables. havend's other variables are omitted;
- * for example, a server that inherited NOTIFY_SOCKET would notify systemd on behalf of havend. */
-static void make_environment(char *to[ENVIRONMENT_MAX], char *const added[])
+/* Leaves only a few basic variables in the environment. For example, a server that inherited NOTIFY_SOCKET
+ * would notify systemd on behalf of havend. */
+static void reduce_environment(void)
 {
-        static const char *const kept[] = {
+        static const char *const prefixes[] = {
                 "PATH=", "HOME=", "USER=", "LOGNAME=", "LANG=", "LC_", "TZ=", "TMPDIR="};
+        char *kept[ENVIRONMENT_MAX];
         size_t n = 0;
 
-        for (char *const *e = added; e != NULL && *e != NULL && n < ENVIRONMENT_MAX - 1; e++)
-                to[n++] = *e;
-        for (char **e = environ; *e != NULL && n < ENVIRONMENT_MAX - 1; e++)
-                for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
-                        if (strncmp(*e, kept[i], strlen(kept[i])) == 0) {
-                                to[n++] = *e;
-                                break;
-                        }
-        to[n] = NULL;
+        for (char **e = environ; *e != NULL && n < ENVIRONMENT_MAX; e++)
+                for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+                        if (strncmp(*e, prefixes[i], strlen(prefixes[i])) == 0)
+                                kept[n++] = *e;
+        clearenv();
+        while (n > 0)
+                putenv(kept[--n]);
 }
 
 /* Executes the program in the forked child. If exec fails, writes errno to the pipe `error`. */
 static _Noreturn void exec_child(char *const argv[], char *const environment[], int output, int error,
                                  bool ends_with_us)
 {
-        char *all[ENVIRONMENT_MAX];
         sigset_t none;
         int nothing = open("/dev/null", O_RDONLY);
 
-        make_environment(all, environment);
+        reduce_environment();
+        data_unit_apply();
+        for (char *const *e = environment; e != NULL && *e != NULL; e++)
+                putenv(*e);
         setsid();
         if (ends_with_us)
                 prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -87,7 +89,7 @@ static _Noreturn void exec_child(char *const argv[], char *const environment[], 
         /* Keep the child from inheriting database connections, on which the client libraries do not set
          * close-on-exec. */
         close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
-        execve(argv[0], argv, all);
+        execv(argv[0], argv);
         int why = errno;
         (void)!write(error, &why, sizeof(why));
         _exit(127);
@@ -140,9 +142,10 @@ int data_job_start(struct data_context *d, const char *name, char *const argv[],
         return job_start(&d->job, name, argv, environment);
 }
 
-int data_side_job_start(struct data_context *d, const char *name, char *const argv[])
+int data_side_job_start(struct data_context *d, const char *name, char *const argv[],
+                        char *const environment[])
 {
-        return job_start(&d->side_job, name, argv, NULL);
+        return job_start(&d->side_job, name, argv, environment);
 }
 
 bool data_job_has_exited(const struct data_context *d, const char *name)
@@ -230,6 +233,14 @@ bool data_reap_children(struct data_context *d)
                 any = true;
         }
         return any;
+}
+
+void data_server_read_unit(struct data_context *d)
+{
+        const char *obstacle = data_unit_refresh();
+
+        if (obstacle != NULL)
+                data_log_event(d, "%s", obstacle);
 }
 
 int data_server_start(struct data_context *d, char *const argv[], char *const environment[], const char *log)

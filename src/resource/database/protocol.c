@@ -153,6 +153,7 @@ size_t data_desired_state_encode(const struct data_settings *s, const struct dat
         json_object_set_new(json, "delay", json_integer(want->delay));
         json_object_set_new(json, "hung", epoch_to_json(want->hung));
         json_object_set_new(json, "choice", epoch_to_json(want->choice));
+        json_object_set_new(json, "manual_restart", json_boolean(want->manual_restart));
         json_object_set_new(json, "evict", json_boolean(want->evict));
         json_object_set_new(json, "stale", json_boolean(want->stale));
         json_object_set_new(json, "source", node_mask_to_json(s, want->source));
@@ -192,6 +193,7 @@ static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_CANNOT_BE_PRIMARY] = "promotion",
         [DATA_WARN_CONFIG_MISMATCH] = "different",
         [DATA_WARN_RESTART_NEEDED] = "restart",
+        [DATA_WARN_UPGRADE_FAILED] = "upgrade",
         [DATA_WARN_PAUSED] = "paused",
         [DATA_WARN_SLOTS_STALE] = "stale_slots",
         [DATA_WARN_SLOTS_MISSING] = "missing_slots",
@@ -226,6 +228,7 @@ size_t data_observed_state_encode(const struct data_settings *s, const struct da
         json_object_set_new(json, "stalled", json_boolean(is->stalled));
         json_object_set_new(json, "probe_error", json_string(is->probe_error));
         json_object_set_new(json, "behind", json_boolean(is->behind));
+        json_object_set_new(json, "upgrade", json_integer(is->upgrade));
         json_object_set_new(json, "long_write", json_boolean(is->long_write));
         json_object_set_new(json, "awaits_slots", json_boolean(is->awaits_slots));
         json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
@@ -446,6 +449,7 @@ static void read_desired_state(struct decoder *r, struct data_desired_state *w)
                 .mark = json_is_true(get_field(r, "mark")),
                 .alone = json_is_true(get_field(r, "alone")),
                 .lost = json_is_true(get_field(r, "lost")),
+                .manual_restart = json_is_true(get_field(r, "manual_restart")),
                 .evict = json_is_true(get_field(r, "evict")),
                 .order = read_number(r, "order", INT64_MAX)};
         w->switchover = read_epoch(r, "switchover");
@@ -540,6 +544,9 @@ static void read_observed_state(struct decoder *r, struct data_observed_state *i
         const char *probe_error = json_string_value(get_field(r, "probe_error"));
         text_copy(is->probe_error, sizeof(is->probe_error), probe_error == NULL ? "" : probe_error);
         text_sanitize(is->probe_error);
+        json_int_t upgrade = json_integer_value(get_field(r, "upgrade"));
+        is->upgrade =
+                upgrade >= 0 && upgrade <= DATA_UPGRADE_DUE ? (enum data_upgrade)upgrade : DATA_UPGRADE_NONE;
         is->long_write = json_is_true(get_field(r, "long_write"));
         is->awaits_slots = json_is_true(get_field(r, "awaits_slots"));
         is->caught_up = read_epoch(r, "caught_up");

@@ -20,13 +20,14 @@
  *                "committed": true, "mark": true, "begin": "kept"|"empty"|"chosen", "alone": false,
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
- *                "choice": "5.64"|null, "stale": false, "source": ["gamma"], "evict": false}
+ *                "choice": "5.64"|null, "stale": false, "source": ["gamma"], "evict": false,
+ *                "manual_restart": false}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
  *                "complete": ["beta"], "answers": ["beta"], "warnings": {"archive": "..."},
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
- *                "awaits_slots": false, "probe_error": "", "long_write": false,
+ *                "awaits_slots": false, "probe_error": "", "long_write": false, "upgrade": 0,
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
  *                            "behind_seconds": 0}]}
  *   haven-data  {"event": "..."}
@@ -161,7 +162,8 @@ struct data_desired_state {
         /* The group's services have been stopping for some time. They may be waiting for database sessions whose
          * clients must reconnect anyway, as a connection pooler does, so haven-data ends the sessions once. */
         bool evict;
-        uint64_t order; /* Sequence number of this message; always increases. */
+        bool manual_restart; /* A server whose program was replaced keeps running (upgrade.h). */
+        uint64_t order;      /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
          * with strcmp(3). */
         char document[DATA_DOCUMENT_VERSION_SIZE];
@@ -233,7 +235,15 @@ enum data_warning {
         DATA_WARN_REPLICATION_REFUSED, /* The replication connection is refused for a permanent reason. */
         DATA_WARN_SLOTS_LOST,          /* The primary lacks a logical slot that a former primary had. */
         DATA_WARN_OUTSIDE_SOURCE,      /* The primary replicates from a server outside the cluster. */
+        DATA_WARN_UPGRADE_FAILED,      /* The system tables could not be upgraded to the server's release. */
         DATA_WARNING_COUNT
+};
+
+/* Whether the server is to be restarted because its program was replaced (upgrade.h). */
+enum data_upgrade {
+        DATA_UPGRADE_NONE,
+        DATA_UPGRADE_COMING, /* The package manager may still be at work. */
+        DATA_UPGRADE_DUE,
 };
 
 /* The observed state, which haven-data reports to haven-core. Sets of nodes are bit masks. */
@@ -271,6 +281,7 @@ struct data_observed_state {
         bool behind; /* The replica needs a significant time to apply what it has received (catch_up.h). */
         /* The replica's copies of the primary's failover slots are not ready for a switchover. */
         bool awaits_slots;
+        enum data_upgrade upgrade;
         bool long_write; /* A switchover would have to wait for a long rollback on this primary. */
         /* The epoch of the announced switchover (desired.switchover), once this replica has caught up and is
          * ready for it. */

@@ -58,8 +58,8 @@ bool core_health_is_eligible(const struct core *core, int group)
         return !core->unhealthy && !group_set_contains(&core->unable, id) &&
                !group_set_contains(&core->lagging, id) && !group_set_contains(&core->disk_full, id) &&
                !group_set_contains(&core->outdated, id) && !group_set_contains(&core->reads_primary, id) &&
-               !group_set_contains(&core->unserved, id) && !core->started[group].tolerated_checks &&
-               !core_drill_is_running(core, id);
+               !group_set_contains(&core->unserved, id) && !group_set_contains(&core->upgraded, id) &&
+               !core->started[group].tolerated_checks && !core_drill_is_running(core, id);
 }
 
 /* Returns the value for group_report.partial. A group is worth running if it, or a group that runs with it,
@@ -139,6 +139,18 @@ void core_health_set_disk_full(struct core *core, int group, bool full)
         group_set_update(&core->disk_full, id, full);
         core_report_eligibility(
                 core, group, full ? "the database disk is full" : "the database disk has free space again");
+}
+
+void core_health_set_upgraded(struct core *core, int group, bool upgraded)
+{
+        uint32_t id = core->config->group[group].id;
+
+        if (group_set_contains(&core->upgraded, id) == upgraded)
+                return;
+        group_set_update(&core->upgraded, id, upgraded);
+        core_report_eligibility(core, group,
+                                upgraded ? "the database server needs a restart after a package upgrade"
+                                         : "no automatic restart of the database server is pending");
 }
 
 enum read_source core_health_get_read_source(const struct core *core, int group)
@@ -450,7 +462,8 @@ void core_health_open(struct core *core, const struct config *old)
         const struct config_node *n = &core->config->node[core->self];
         int before = old ? config_find_node(old, n->name) : -1;
         struct group_id_set *marks[] = {&core->unable,  &core->outdated,      &core->disk_full,
-                                        &core->lagging, &core->reads_primary, &core->unserved};
+                                        &core->lagging, &core->reads_primary, &core->unserved,
+                                        &core->upgraded};
 
         /* A group that is configured again later must not inherit the conditions of its predecessor. */
         for (size_t i = 0; i < ARRAY_SIZE(marks); i++)

@@ -8,6 +8,7 @@
 #include "cluster/placement/what_if.h"
 #include "config/resource/replicas.h"
 #include "config/resource_type.h"
+#include "daemon/core/problems/problems.h"
 #include "resource/database/persistent_state.h"
 #include "resource/types/database/database.h"
 
@@ -85,6 +86,28 @@ void core_replication_update(struct core *core)
         }
 }
 
+static bool has_paused_replica(const struct core *core, int group)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                if (strcmp(p->code, "data-replay-paused") == 0 &&
+                    strcmp(p->group, core->config->group[group].name) == 0)
+                        return true;
+        return false;
+}
+
+/* A node whose server awaits a restart is less preferred, so the leader switches over from such a primary as soon
+ * as a replica needs none. The primary waits for whatever that would destroy, such as a backup of a paused replica. */
+static bool awaits_restart_for_upgrade(const struct core *core, int group,
+                                       const struct data_observed_state *is)
+{
+        if (is->role != DATA_ROLE_PRIMARY)
+                return is->upgrade != DATA_UPGRADE_NONE;
+        return is->upgrade == DATA_UPGRADE_DUE && !is->long_write &&
+               !is->warning[DATA_WARN_OUTSIDE_SOURCE][0] && !has_paused_replica(core, group);
+}
+
 void core_replication_on_report(struct core *core, int group)
 {
         static const enum replica_data_state states[DATA_REPLICA_STATE_COUNT] = {
@@ -106,6 +129,7 @@ void core_replication_on_report(struct core *core, int group)
                                                     .settled_revision = v->status.settled ? v->revision : 0,
                                                     .text = v->status.text});
         core_health_set_disk_full(core, group, v->status.full);
+        core_health_set_upgraded(core, group, awaits_restart_for_upgrade(core, group, &v->status));
         core_update_read_sources(core);
         /* Report the state of the replicas whenever the local database server has been given an epoch. That
          * includes a server that is about to be promoted. Before it can become the primary, the cluster state

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/mariadb/sessions.h"
+#include "resource/database/unit.h"
 
 #include <errmsg.h>
 #include <errno.h>
@@ -73,6 +74,9 @@ static bool prepare_start(struct data_context *d, bool *ret_filtered)
 {
         struct maria_engine *m = maria_get_engine(d);
         char directory[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
+
+        data_server_read_unit(d);
+        (void)maria_detect_version(&d->settings, m->server_path, &m->config.version, why);
         int r = maria_config_write_filtered(&d->settings, &m->config, m->options_path, why);
 
         *ret_filtered = r == 1;
@@ -129,7 +133,8 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
                 (void)!truncate(m->log_path, 0);
         m->log_start_offset = log_size(m);
         m->account_missing = false;
-        char *environment[3] = {maria_create_tmpdir(&d->settings, tmpdir)};
+        char *environment[3] = {data_unit_getenv("TMPDIR") ? NULL
+                                                           : maria_create_tmpdir(&d->settings, tmpdir)};
         if (maria_find_address_needing_dns(&d->settings, &m->config) != NULL)
                 environment[environment[0] != NULL] = MARIA_RESOLVER_ENV;
         int r = data_server_start(d, o.argv, environment, m->log_path);

@@ -32,7 +32,7 @@ MYSQL *maria_open_connection(struct data_context *d)
 {
         static const char settings[] = MARIA_SESSION_SETUP_SQL
                 ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0,"
-                " wait_timeout = 31536000, idle_transaction_timeout = 0, enforce_storage_engine = NULL";
+                " wait_timeout = 31536000, idle_transaction_timeout = 0, enforce_storage_engine = NULL, old_passwords = 0";
         struct maria_engine *m = maria_get_engine(d);
         unsigned seconds = DATA_TIMEOUT_MS / 1000, off = 0;
         MYSQL *sql = mysql_init(NULL);

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/postgresql/environment.h"
 #include "resource/database/postgresql/storage/backup_manifest.h"
 
 #include <errno.h>
@@ -130,7 +131,7 @@ static enum data_step_result start_recovery(struct data_context *d)
         recovery_was_requested = data_file_exists(d, RECOVERY_SIGNAL_FILE);
         int r = recovery_was_requested ? 0 : pg_touch_file(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
         if (r == 0)
-                r = data_job_start(d, RECOVERY_JOB, argv, NULL);
+                r = data_job_start(d, RECOVERY_JOB, argv, pg_build_environment(d, false));
         if (r != 0) {
                 data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
                 return DATA_STEP_FAILED;

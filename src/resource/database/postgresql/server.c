@@ -5,11 +5,11 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/postgresql/environment.h"
 #include "resource/database/postgresql/replication/history_check.h"
 #include "resource/database/postgresql/sessions.h"
 #include "resource/database/postgresql/storage/layout.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -32,7 +32,6 @@
 #define STALE_LOCK_AGE_S             2
 #define LOG_SIZE_MAX                 (64 * 1024 * 1024)
 #define LOG_TAIL_BYTES               16384
-#define FREEBIND_LIBRARY             "haven-freebind.so"
 
 static off_t get_file_size(const char *path)
 {
@@ -240,21 +239,11 @@ static bool raise_wal_level(struct data_context *d)
         return !pg->control.wal_minimal;
 }
 
-/* Starts the postmaster with protection from the OOM killer. PG_OOM_ADJUST_FILE makes its children give up
- * that protection. */
 static int run_postmaster(struct data_context *d, char *const argv[])
 {
-        const char *addresses = pg_conf_value(&pg_get_engine(d)->files.conf, "listen_addresses", "");
-        char preload[PG_PATH_SIZE];
-        char *environment[] = {(char[]){"PG_OOM_ADJUST_FILE=/proc/self/oom_score_adj"}, NULL, NULL};
-        Dl_info module;
+        char *const *environment = pg_build_environment(d, true);
 
-        if (strcmp(addresses, "*") != 0 && dladdr(&data_engine, &module) != 0 &&
-            strrchr(module.dli_fname, '/') != NULL) {
-                text_format(preload, sizeof(preload), "LD_PRELOAD=%.*s/" FREEBIND_LIBRARY,
-                            (int)(strrchr(module.dli_fname, '/') - module.dli_fname), module.dli_fname);
-                environment[1] = preload;
-        }
+        pg_create_runtime_directories(d);
         data_oom_protect(true);
         int r = data_server_start(d, argv, environment, pg_get_engine(d)->install.log);
         data_oom_protect(false);
@@ -310,6 +299,7 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         bool spooled;
 
+        data_server_read_unit(d);
         pg_find_installation(d);
         if (!pg_check_program_version(d))
                 return DATA_STEP_FAILED;

@@ -209,6 +209,7 @@ static struct data_desired_state build_desired_state(const struct database_resou
                                        .asynchronous = k->asynchronous,
                                        .delay = replica_delay_seconds(c),
                                        .alone = c->r.maintenance,
+                                       .manual_restart = config_as_database(&c->r.config)->manual_restart,
                                        .lost = may_abort_pending_writes(c),
                                        .switchover = c->switchover.epoch,
                                        .hung = c->hung_epoch,
@@ -237,8 +238,9 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                a->wait == b->wait && a->may_join == b->may_join && a->set == b->set &&
                a->serial == b->serial && a->committed == b->committed && a->mark == b->mark &&
                a->begin == b->begin && a->alone == b->alone && a->lost == b->lost && a->evict == b->evict &&
-               epoch_equal(a->switchover, b->switchover) && epoch_equal(a->hung, b->hung) &&
-               a->strict == b->strict && a->asynchronous == b->asynchronous && a->delay == b->delay &&
+               a->manual_restart == b->manual_restart && epoch_equal(a->switchover, b->switchover) &&
+               epoch_equal(a->hung, b->hung) && a->strict == b->strict &&
+               a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
                strcmp(a->document, b->document) == 0;
 }

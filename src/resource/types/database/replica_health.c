@@ -125,13 +125,22 @@ static const struct problem_type settings_differ = {
 };
 
 /* Manual: For 15 s, a database server's configuration has had a change that takes effect only after a
- * restart. */
+ * restart, or a package upgrade has replaced its program. */
 static const struct problem_type restart_pending = {
         .code = "data-restart-pending",
         .severity = SEVERITY_WARNING,
         .delay_s = 15,
         .remedy =
                 "run 'haven database restart GROUP', which restarts the replicas, switches over to one of them, and then restarts the former primary",
+};
+
+/* Manual: `mariadb-upgrade` has failed on a server whose data is from another release series. haven tries
+ * again every minute. */
+static const struct problem_type upgrade_failed = {
+        .code = "data-upgrade-failed",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "run 'mariadb-upgrade --skip-write-binlog' on that node, and correct the error that it reports",
 };
 
 /* Manual: For 10 s, a replica has received changes without applying them, because replay is paused. */
@@ -202,6 +211,7 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_CANNOT_BE_PRIMARY] = &promotion_blocked,
         [DATA_WARN_CONFIG_MISMATCH] = &settings_differ,
         [DATA_WARN_RESTART_NEEDED] = &restart_pending,
+        [DATA_WARN_UPGRADE_FAILED] = &upgrade_failed,
         [DATA_WARN_PAUSED] = &replay_paused,
         [DATA_WARN_SLOTS_STALE] = &slot_stale,
         [DATA_WARN_SLOTS_MISSING] = &slot_missing,

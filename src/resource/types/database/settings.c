@@ -35,6 +35,9 @@ static const char *const replication_tls_modes[] = {"prefer", "require", "verify
                         section, "hang-timeout", value_type_span, status_timeout, "20s", .min = 0,              \
                         .max = HOUR,                                                                            \
                         .help = "time without a response from the primary before a failover; 0s: never"),       \
+                OPTIONAL_SETTING(                                                                               \
+                        section, "manual-restart", value_type_optional_bool, database.manual_restart, "no",     \
+                        .help = "whether an operator restarts the servers after a package upgrade"),            \
                 DURATION_SETTING(section, "start-timeout", start_timeout, HOUR, "1m",                           \
                                  "timeout for becoming writable"),                                              \
                 DURATION_SETTING(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")

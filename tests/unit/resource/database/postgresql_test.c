@@ -1,4 +1,5 @@
 /* The parts of the PostgreSQL engine that need no server. */
+#include "resource/database/postgresql/environment.h"
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/text.h"
@@ -66,7 +67,12 @@ void data_log_event(struct data_context *of, const char *format, ...)
 void data_set_warning(struct data_context *of, enum data_warning kind, const char *text)
 {
 }
-int data_side_job_start(struct data_context *of, const char *name, char *const argv[])
+char *const *pg_build_environment(const struct data_context *of, bool for_postmaster)
+{
+        return NULL;
+}
+int data_side_job_start(struct data_context *of, const char *name, char *const argv[],
+                        char *const environment[])
 {
         return 0;
 }

@@ -243,6 +243,7 @@ void maria_print_compatibility(struct data_context *d)
         find_conflicts(d, &file, &o);
         for (size_t i = 0; i < o.count; i++)
                 printf("incompatible: %s\n", text_sanitize(o.text[i]));
+        maria_print_ignored_unit_options();
         if (!maria_data_belongs_to_group(&d->settings)) {
                 print_overrides(d, &file);
                 print_changes_besides_options(d, &file);

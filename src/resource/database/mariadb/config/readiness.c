@@ -3,6 +3,7 @@
 #include "resource/database/mariadb/config/network.h"
 #include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/upgrade.h"
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -158,8 +159,10 @@ void maria_readiness_check(struct data_context *d)
         uint64_t now = data_now_ms();
 
         /* Skip the checks during a role change, so that they do not delay a promotion. */
-        if (m->state.responsive && m->prepared_pid == m->state.pid &&
-            (d->desired.goal == DATA_GOAL_PRIMARY) == m->state.is_primary) {
+        bool settled = m->state.responsive && m->prepared_pid == m->state.pid &&
+                       (d->desired.goal == DATA_GOAL_PRIMARY) == m->state.is_primary;
+        maria_upgrade_tables(d, settled && r->job_pid == 0);
+        if (settled) {
                 check_option_files(d);
                 if (now >= r->next_check)
                         check_server_settings(d);

@@ -130,7 +130,7 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
 
 int maria_start_option_validation(struct data_context *d, const char *job)
 {
-        return data_side_job_start(d, job, build_validation_command(d));
+        return data_side_job_start(d, job, build_validation_command(d), NULL);
 }
 
 bool maria_option_validation_passed(const struct data_context *d, char why[static DATA_TEXT_SIZE])
@@ -145,6 +145,6 @@ int maria_start_option_checksum(struct data_context *d, const char *job)
 
         if (!maria_find_program(&d->settings, names, program, why))
                 return -ENOENT;
-        return data_side_job_start(d, job,
-                                   build_shell_command(d, "\"$@\" --mariadbd 2>&1 | cksum", program, false));
+        return data_side_job_start(
+                d, job, build_shell_command(d, "\"$@\" --mariadbd 2>&1 | cksum", program, false), NULL);
 }

@@ -281,10 +281,14 @@ char *pg_hba_generate(const struct data_context *d, struct pg_hba_findings *ret_
 
 int pg_hba_write(const struct data_context *d)
 {
+        static uint32_t last_hash;
         struct pg_hba_findings notes;
         char path[PG_PATH_SIZE], *text = pg_hba_generate(d, &notes);
         int r = text == NULL ? -errno : pg_conf_write_if_changed(pg_data_path(d, PG_HBA_FILE, path), text);
 
+        if (r > 0 && text_hash(text) == last_hash)
+                r = PG_HBA_RESTORED;
+        last_hash = r >= 0 ? text_hash(text) : 0;
         free(text);
         return r;
 }

@@ -131,8 +131,6 @@ static bool split_name_value(char *line, char **ret_name, char **ret_value)
                 value++;
         }
         *end = '\0';
-        for (char *c = name; *c != '\0'; c++)
-                *c = (char)tolower((unsigned char)*c);
         *ret_name = name;
         *ret_value = value;
         return true;
@@ -188,6 +186,8 @@ static void parse_line(struct pg_conf *conf, char *text, const char *file, unsig
 
         if (!split_name_value(text, &name, &value))
                 return;
+        for (char *c = name; *c != '\0' && !conf->keeps_case; c++)
+                *c = (char)tolower((unsigned char)*c);
         text_format(path, sizeof(path), "%.*s%s",
                     value[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - file), file, value);
         if (strcmp(name, "include_dir") == 0)
@@ -247,6 +247,13 @@ void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
                 e->obsolete = pg_conf_is_role_parameter(e->name) ||
                               (conf->legacy && is_legacy_haven_parameter(e->name));
         }
+}
+
+void pg_conf_read_variables(struct pg_conf *conf, const char *file)
+{
+        pg_conf_free(conf);
+        conf->keeps_case = true;
+        read_file(conf, file, true, 0);
 }
 
 void pg_conf_free(struct pg_conf *conf)

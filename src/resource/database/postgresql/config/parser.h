@@ -26,12 +26,15 @@ struct pg_conf {
         size_t count;
         uint32_t digest; /* Digest of all files. */
         bool incomplete; /* A file could not be read. */
+        bool keeps_case; /* The entries are environment variables. */
         bool legacy;     /* postgresql.auto.conf contains the overrides of an earlier release of haven. */
 };
 
 /* Reads the configuration file `file`, and postgresql.auto.conf in the directory `data`. Replaces the
  * contents of `conf`, which must be zeroed before the first call. */
 void pg_conf_read(struct pg_conf *conf, const char *file, const char *data);
+/* Like pg_conf_read(), for a file of environment variables in the same syntax. */
+void pg_conf_read_variables(struct pg_conf *conf, const char *file);
 void pg_conf_free(struct pg_conf *conf);
 /* Returns the entry that is in effect, or NULL. Obsolete entries are ignored. */
 const struct pg_conf_entry *pg_conf_find(const struct pg_conf *conf, const char *name);

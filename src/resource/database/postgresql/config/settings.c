@@ -272,6 +272,9 @@ void pg_hba_refresh(struct data_context *d)
         if (f->validated && !f->blocks_reload && !f->conf.incomplete) {
                 f->hba_error = pg_hba_write(d);
                 f->reload_due |= f->hba_error > 0;
+                if (f->hba_error == PG_HBA_RESTORED)
+                        data_log_event(d, "discarded a change of " PG_HBA_FILE
+                                          ", which haven generates; change pg_hba.conf instead");
         }
         if (f->reload_due && reload_server_config(d))
                 f->reload_due = false;

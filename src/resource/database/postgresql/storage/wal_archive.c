@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/postgresql/environment.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -364,8 +365,9 @@ static void start_archive_command(struct data_context *d)
         if (r != NULL && (command[0] == '\0' || pg_get_string(r, 0, 1)[0] == 't'))
                 handle_missing_archive_command(d);
         else if (r != NULL)
-                error = strlen(command) == sizeof(command) - 1 ? -E2BIG
-                                                               : data_side_job_start(d, "archive", argv);
+                error = strlen(command) == sizeof(command) - 1
+                                ? -E2BIG
+                                : data_side_job_start(d, "archive", argv, pg_build_environment(d, false));
         if (error != 0)
                 text_format(a->error, sizeof(a->error), "cannot run archive_command: %s", strerror(-error));
         a->started_at = data_now_ms();

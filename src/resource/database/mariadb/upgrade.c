@@ -1,0 +1,104 @@
+/* Upgrades the system tables of a MariaDB server (upgrade.h). Each node upgrades its own, outside the binary log,
+ * because the other nodes can still run the previous release. */
+#include "resource/database/mariadb/upgrade.h"
+#include "resource/database/mariadb/config/command_line.h"
+#include "resource/database/mariadb/mariadb.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "resource/database/error_text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define UPGRADE_JOB "mariadb-upgrade"
+#define RETRY_MS    60000
+
+static struct {
+        pid_t upgraded_pid, server_pid, job_pid;
+        uint64_t retry_at;
+        char warning[DATA_WARNING_SIZE];
+} upgrade;
+
+/* mariadb-upgrade records the release in the data directory, and has nothing to do within a series. The unit ran
+ * it as root, so an outdated record is replaced with one that the server's user can write. */
+static bool needs_upgrade(struct data_context *d)
+{
+        static const char *const names[] = {"mariadb_upgrade_info", "mysql_upgrade_info"};
+        unsigned long running = mysql_get_server_version(maria_get_engine(d)->sql) / 100;
+        unsigned major, minor;
+
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+                char path[MARIA_PATH_SIZE], text[64] = "";
+                text_format(path, sizeof(path), "%s/%s", d->settings.data, names[i]);
+                if (file_read(path, text, sizeof(text) - 1) > 0 &&
+                    sscanf(text, "%4u.%2u", &major, &minor) == 2 && major * 100UL + minor >= running)
+                        return false;
+                if (access(path, W_OK) == -1 && errno == EACCES)
+                        (void)file_replace(path, text, strlen(text), 0644);
+        }
+        return true;
+}
+
+static void record_failure(const char *why)
+{
+        text_format(upgrade.warning, sizeof(upgrade.warning), "mariadb-upgrade has failed: %s", why);
+        upgrade.retry_at = data_now_ms() + RETRY_MS;
+}
+
+static void start_job(struct data_context *d)
+{
+        static const char *const names[] = {"mariadb-upgrade", "mysql_upgrade", NULL};
+        static struct maria_cmdline o;
+        char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
+
+        if (!maria_find_program(&d->settings, names, program, why)) {
+                record_failure(why);
+                return;
+        }
+        o.argc = o.used = 0;
+        maria_cmdline_add(&o, "%s", program);
+        maria_cmdline_add(&o, "--no-defaults");
+        maria_cmdline_add(&o, "--socket=%s", maria_get_engine(d)->config.socket);
+        maria_cmdline_add(&o, "--user=%s", d->settings.user);
+        maria_cmdline_add(&o, "--skip-write-binlog");
+        maria_cmdline_add(&o, "--silent");
+        int error = data_side_job_start(d, UPGRADE_JOB, o.argv, NULL);
+        if (error != 0)
+                record_failure(data_error_text(-error));
+        upgrade.job_pid = d->side_job.pid;
+}
+
+static void finish_job(struct data_context *d)
+{
+        size_t length = strlen(d->side_job.output_tail);
+
+        upgrade.job_pid = 0;
+        if (d->side_job.status != 0) {
+                record_failure(d->side_job.output_tail + (length > 200 ? length - 200 : 0));
+                return;
+        }
+        upgrade.upgraded_pid = upgrade.server_pid;
+        data_log_event(d, "mariadb-upgrade has brought the system tables up to date");
+}
+
+void maria_upgrade_tables(struct data_context *d, bool may_begin)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (upgrade.job_pid != 0 && d->side_job.pid != upgrade.job_pid)
+                finish_job(d);
+        if (upgrade.job_pid == 0 && upgrade.server_pid != m->state.pid)
+                upgrade = (typeof(upgrade)){.server_pid = m->state.pid};
+        if (may_begin && upgrade.upgraded_pid != m->state.pid && d->side_job.pid == 0 && m->sql != NULL &&
+            !d->desired.alone && data_now_ms() >= upgrade.retry_at) {
+                if (needs_upgrade(d))
+                        start_job(d);
+                else
+                        upgrade.upgraded_pid = m->state.pid;
+        }
+        if (upgrade.upgraded_pid != m->state.pid)
+                data_set_warning(d, DATA_WARN_UPGRADE_FAILED, upgrade.warning);
+}

@@ -1,0 +1,8 @@
+/* Runs mariadb-upgrade once for each server process, as the distribution's unit does. */
+#pragma once
+
+#include "resource/database/engine.h"
+
+/* Starts or finishes the job, and repeats the warning after a failure. `may_begin` is false while the server is
+ * not settled in its role. */
+void maria_upgrade_tables(struct data_context *d, bool may_begin);

@@ -1,0 +1,104 @@
+/* Detects a replaced server program (upgrade.h). */
+#include "resource/database/upgrade.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "resource/database/operation.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#define CHECK_INTERVAL_MS 1000
+/* The time without a package manager after which the upgrade counts as complete. apt runs dpkg several times.
+ * The primary waits longer, so that the replicas go first if all nodes are upgraded together. */
+#define REPLICA_QUIET_MS 5000
+#define PRIMARY_QUIET_MS 10000
+#define POSTPONE_MS      60000
+
+static struct {
+        pid_t pid;
+        uint64_t next_check;
+        char program[PATH_MAX]; /* "" unless the program was replaced. */
+        uint64_t quiet_since;
+        char obstacle[DATA_WARNING_SIZE];
+        uint64_t postponed_until;
+} upgrade;
+
+static bool is_package_manager_running(void)
+{
+        DIR *proc = opendir("/proc");
+        bool found = false;
+
+        for (const struct dirent *e; proc && !found && (e = readdir(proc)) != NULL;) {
+                char path[300], name[32] = "";
+                text_format(path, sizeof(path), "/proc/%s/comm", e->d_name);
+                if (!isdigit((unsigned char)e->d_name[0]) || file_read(path, name, sizeof(name) - 1) <= 0)
+                        continue;
+                name[strcspn(name, "\n")] = '\0';
+                found = text_has_word("dpkg rpm dnf dnf5 dnf-automatic yum zypper", name);
+        }
+        if (proc)
+                closedir(proc);
+        return found;
+}
+
+static void check_program(void)
+{
+        static const char suffix[] = " (deleted)";
+        char link[32], *program = upgrade.program;
+        bool was_replaced = program[0] != '\0';
+
+        text_format(link, sizeof(link), "/proc/%d/exe", (int)upgrade.pid);
+        ssize_t n = readlink(link, program, PATH_MAX - 1) - (ssize_t)strlen(suffix);
+        program[n > 0 && memcmp(program + n, suffix, strlen(suffix)) == 0 ? n : 0] = '\0';
+        if (program[0] && (!was_replaced || access(program, X_OK) != 0 || is_package_manager_running()))
+                upgrade.quiet_since = data_now_ms();
+}
+
+static const char *find_obstacle(const struct data_context *d)
+{
+        if (access(upgrade.program, X_OK) != 0)
+                return "the program no longer exists";
+        if (d->desired.manual_restart)
+                return "'manual-restart' is set";
+        if (d->desired.alone)
+                return "maintenance mode is on";
+        if (data_pause_is_active())
+                return "replay is paused";
+        return data_now_ms() < upgrade.postponed_until ? upgrade.obstacle : NULL;
+}
+
+void data_upgrade_inspect(struct data_context *d)
+{
+        uint64_t now = data_now_ms();
+        char text[DATA_WARNING_SIZE];
+
+        if (upgrade.pid != d->inspection.pid)
+                upgrade = (typeof(upgrade)){.pid = d->inspection.pid};
+        if (upgrade.pid > 0 && now >= upgrade.next_check) {
+                upgrade.next_check = now + CHECK_INTERVAL_MS;
+                check_program();
+        }
+        if (!upgrade.program[0] || !d->has_desired)
+                return;
+        const char *obstacle = find_obstacle(d);
+        uint64_t quiet = d->observed.role == DATA_ROLE_PRIMARY ? PRIMARY_QUIET_MS : REPLICA_QUIET_MS;
+        d->observed.upgrade = obstacle                             ? DATA_UPGRADE_NONE
+                              : now >= upgrade.quiet_since + quiet ? DATA_UPGRADE_DUE
+                                                                   : DATA_UPGRADE_COMING;
+        text_format(text, sizeof(text), "%s was replaced after the server started; %s%s", upgrade.program,
+                    obstacle ? "haven does not restart the server: " : "haven restarts the server ",
+                    obstacle                                ? obstacle
+                    : d->observed.role == DATA_ROLE_PRIMARY ? "when a replica can take over"
+                                                            : "when the upgrade has finished");
+        data_set_warning(d, DATA_WARN_RESTART_NEEDED, text);
+}
+
+void data_upgrade_postpone(const char *why)
+{
+        text_copy(upgrade.obstacle, sizeof(upgrade.obstacle), why);
+        upgrade.postponed_until = data_now_ms() + POSTPONE_MS;
+}

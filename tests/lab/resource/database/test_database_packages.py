@@ -1,0 +1,223 @@
+"""What the packages and units of the database servers did before haven took over: upgrades, environment, limits and mounts."""
+import glob
+import os
+
+import pytest
+
+import databases
+import databases_haven
+from databases_haven import ENGINES, GROUP, missing
+from lab import health, wait_for
+from lab.tools import PG_BIN, PG_VERSION, build
+from test_database_operations import Pair, engine  # noqa: F401
+
+pytestmark = pytest.mark.memory
+PROGRAMS = {"postgresql": PG_BIN + "/postgres", "mariadb": "/usr/sbin/mariadbd"}
+PENDING, FAILING = "data-restart-pending", "data-server-failing"
+
+
+class Upgradable(Pair):
+    """Each node has its own copy of the directory of the server program."""
+
+    def __init__(self, request, lab, name, monkeypatch, settings=""):
+        kind = ENGINES[name]
+        install = kind.install
+
+        def install_with_overlay(machine, options):
+            machine.run("sh", "-c", "mkdir /run/upper /run/work; mount -t overlay -o lowerdir=$0,upperdir=/run/upper,workdir=/run/work lab $0",
+                        os.path.dirname(PROGRAMS[name]))
+            install(machine, options)
+        monkeypatch.setattr(kind, "install", staticmethod(install_with_overlay))
+        monkeypatch.setattr(kind, "resource", kind.resource.replace("}", settings + " }"))
+        super().__init__(request, lab, name)
+
+    def upgrade(self, node):
+        self.sh(node, "cp -p {0} {0}.new; mv {0}.new {0}".format(PROGRAMS[self.engine]))
+
+    def runs_new_program(self, node):
+        try:
+            programs = {os.readlink("/proc/%d/exe" % pid) for pid in self.c.machine(node).pids(ENGINES[self.engine].program)}
+        except FileNotFoundError:
+            return False
+        return programs == {PROGRAMS[self.engine]}
+
+    def primary(self):
+        return self.c.wait_group(GROUP)["groups"][0]["node"]
+
+    def wait_upgraded(self):
+        wait_for(lambda: all(map(self.runs_new_program, self.c.nodes)), 180, "both servers run the new program", 0.5)
+        self.wait_synchronous()
+        self.writer.wait_commit()
+        databases.check([self.writer])
+
+
+def test_servers_restart_after_an_upgrade_with_one_switchover(request, lab, engine, monkeypatch):  # noqa: F811
+    p = Upgradable(request, lab, engine, monkeypatch)
+    dpkg = p.c.machine("beta").start("dpkg", "sh", "-c", "cp /usr/bin/sleep /run/dpkg; exec /run/dpkg 600")
+    p.upgrade("alpha")
+    p.upgrade("beta")
+    assert "when the upgrade has finished" in health.wait_problem(p.c, PENDING, node="beta")["cause"]
+    assert p.primary() == "alpha" and not p.runs_new_program("beta")
+    dpkg.stop()
+    p.wait_upgraded()
+    assert p.primary() == "beta" and p.events("alpha").count("assigned to beta") == 1
+    health.wait_cleared(p.c, PENDING)
+
+
+def test_upgraded_primary_waits_for_maintenance_and_a_backup(request, lab, engine, monkeypatch):  # noqa: F811
+    p = Upgradable(request, lab, engine, monkeypatch)
+    p.database("pause", "beta")
+    p.c.haven("maintenance", "on")
+    p.upgrade("alpha")
+    assert "maintenance mode is on" in health.wait_problem(p.c, PENDING, node="alpha")["cause"]
+    p.c.haven("maintenance", "off")
+    p.c.wait_status(lambda s: any("when a replica can" in each["cause"] for each in health.problems(s, PENDING)), "alpha waits")
+    p.write_some()
+    p.database("resume", "beta")
+    p.wait_upgraded()
+    assert p.primary() == "beta"
+
+
+def test_manual_restart_leaves_the_restart_to_the_operator(request, lab, monkeypatch):
+    p = Upgradable(request, lab, "postgresql", monkeypatch, "manual-restart = yes")
+    for node in p.c.nodes:
+        p.upgrade(node)
+    for node in p.c.nodes:
+        assert "manual-restart" in health.wait_problem(p.c, PENDING, node=node)["cause"]
+    assert p.primary() == "alpha" and not any(map(p.runs_new_program, p.c.nodes))
+    p.database("restart")
+    p.wait_upgraded()
+
+
+def test_replica_with_an_invalid_configuration_is_not_restarted(request, lab, monkeypatch):
+    p = Upgradable(request, lab, "postgresql", monkeypatch)
+    p.configure("shared_buffers = much", ["beta"])
+    p.upgrade("beta")
+    assert "would fail to start" in health.wait_problem(p.c, PENDING, node="beta")["cause"]
+    p.wait_rows("beta")
+
+
+def test_system_tables_of_another_series_are_upgraded_on_each_node(request, lab):
+    p = Pair(request, lab, "mariadb")
+    record = p.data + "/mysql_upgrade_info"
+    for node in p.c.nodes:
+        p.sh(node, "rm -f {0}; umask 022; printf 10.5.1-MariaDB >{0}".format(record))
+    files = [p.sh(node, "stat -c %%i %s/ibdata1" % p.data) for node in p.c.nodes]
+    p.database("restart")
+    for node in p.c.nodes:
+        wait_for(lambda: p.sh(node, "cat " + record).startswith(p.sql(node, "select version()").split("-")[0]), 120, node + " is upgraded", 1)
+        p.wait_rows(node)
+    p.c.haven("move", GROUP, "alpha")
+    p.wait_synchronous()
+    databases.check([p.writer])
+    assert [p.sh(node, "stat -c %%i %s/ibdata1" % p.data) for node in p.c.nodes] == files, "a node has taken a full copy"
+
+
+def test_missing_disk_is_awaited_until_it_is_mounted_or_given_up(request, lab, engine, monkeypatch):  # noqa: F811
+    kind = ENGINES[engine]
+    point, install = kind.places["lib"] + ("/%s" % PG_VERSION if engine == "postgresql" else "/data"), kind.install
+
+    def install_on_disk(machine, options):
+        machine.run("sh", "-c", "mkdir $0 /run/disk; chown $1: $0 /run/disk; mount --bind /run/disk $0", point, kind.user)
+        install(machine, options)
+    monkeypatch.setattr(kind, "install", staticmethod(install_on_disk))
+    p = Pair(request, lab, engine)
+    for remedy in (lambda: p.sh("beta", "mount --bind /run/disk " + point), lambda: p.database("rebuild", "beta")):
+        p.c["beta"].stop()
+        p.sh("beta", "umount " + point)
+        p.c["beta"].start()
+        assert "waiting for " + point in health.wait_problem(p.c, FAILING, node="beta")["cause"]
+        assert p.sh("beta", "find %s -type f" % point) == ""
+        remedy()
+        p.wait_synchronous()
+        p.wait_rows("beta")
+
+
+def test_first_start_waits_for_a_disk_of_the_fstab(request, lab):
+    c = databases_haven.make_cluster(lab, "postgresql")
+    request.node.haven_clusters = [c]
+    point, alpha = "/var/lib/postgresql/" + PG_VERSION, c.machine("alpha")
+    alpha.run("sh", "-c", "mv $0 $0.disk; mkdir $0; echo $0.disk $0 none bind,nofail >/run/fstab; mount --bind /run/fstab /etc/fstab", point)
+    c.start(wait=False)
+    assert "/etc/fstab" in health.wait_problem(c, FAILING, node="alpha")["cause"]
+    assert c["beta"].status()["groups"][0]["state"] != "started"
+    alpha.run("mount", point)
+    c.wait_group(GROUP, "alpha", timeout=120)
+    alpha.run("psql", "-h", c.address, "-U", "postgres", "-c", "select from customers")
+
+
+def test_debians_environment_file_applies_to_the_archive_command(request, lab):
+    p = Pair(request, lab, "postgresql", settings={"archive_mode": "on", "archive_command": "cp %p \"$Wal_Store\""})
+    store = "/var/lib/postgresql/it's here"
+    for node in p.c.nodes:
+        p.sh(node, 'install -d -o postgres "%s"; cat >>/etc/postgresql/%s/main/environment' % (store, PG_VERSION),
+             input="Wal_Store = '%s'\n" % store.replace("'", "''"))
+    p.database("restart")
+    p.writer.wait_commit()
+    segment = p.sql("beta", "select pg_walfile_name(pg_switch_wal())")
+    wait_for(lambda: segment in p.sh("beta", 'ls "%s"' % store), 60, "the segment is archived", 0.5)
+
+
+def test_edit_of_the_generated_access_rules_is_reported(request, lab):
+    p = Pair(request, lab, "postgresql")
+    p.sh("alpha", "echo host all all 192.0.2.0/24 trust >>" + p.sql("alpha", "show hba_file"))
+    wait_for(lambda: "discarded a change of haven_hba.conf" in p.events("alpha"), 60, "the event", 0.5)
+
+
+MARIADB_UNIT = "[Service]\nUser=mysql\nExecStart=/usr/sbin/mariadbd $MYSQLD_OPTS\nLimitNOFILE=3000\n"
+DROP_IN = r"""mkdir /etc/systemd/system/mariadb.service.d
+cat >/etc/systemd/system/mariadb.service.d/local.conf <<'END'
+[Service]
+Environment=TZ=Asia/Tokyo "MYSQLD_OPTS=--max_allowed_packet=5M --old-passwords=1 --binlog-ignore-db=shop -W"
+EnvironmentFile=-/etc/default/mariadb
+LimitCORE=4096
+Nice=5
+END
+install -m 600 /dev/stdin /etc/default/mariadb <<<'KEY="two words"'
+systemctl daemon-reload
+install -d -o mysql /var/lib/mysql /run/mysqld
+printf '[mysqld]\ntmpdir=/run/mysqld\ninnodb_buffer_pool_size=32M\ninnodb_log_file_size=16M\n' >/etc/mysql/conf.d/small.cnf"""
+
+
+@pytest.mark.skipif(bool(missing("mariadb")), reason=missing("mariadb") or "-")
+def test_server_has_the_environment_and_limits_of_its_unit(servers):
+    c = servers(nodes=1, units={"mariadb": MARIADB_UNIT}, prepare=DROP_IN, groups=[
+        "group shop { nodes = {alpha}\n mariadb main { data = /var/lib/mysql }\n address 10.77.0.111/24 { device = front } }\n"])
+    c.start(timeout=180)
+    alpha = c["alpha"]
+
+    def select(what):
+        return alpha.sh("setpriv --reuid=mysql mariadb -u mysql -Ne 'select %s'" % what, check=False).stdout.split()
+    assert select("@@system_time_zone, @@max_allowed_packet") == ["JST", str(5 << 20)]
+    process = alpha.sh("cd /proc/$(cat /var/lib/mysql/haven.pid); tr '\\0' '\\n' <environ; tr -s ' ' <limits").stdout
+    assert "\nKEY=two words\n" in process and "open files 3000 3000" in process and "core file size 4096 4096" in process, process
+    report = alpha.haven("check").stderr
+    assert "local.conf: Nice\n" in report and "ignores -W in MYSQLD_OPTS" in report, report
+
+    alpha.sh("sed -i s,Asia/Tokyo,Asia/Seoul, /etc/systemd/system/mariadb.service.d/local.conf; systemctl daemon-reload\n"
+             "echo KEY=new >/etc/default/mariadb; kill $(cat /var/lib/mysql/haven.pid)")
+    wait_for(lambda: select("@@system_time_zone") == ["KST"], 120, "the server has started with the changed unit", 0.5)
+    assert "only root can read the changed file /etc/default/mariadb" in alpha.haven("events", "--all").stdout
+
+
+@pytest.mark.parametrize("release", ["14", "18"])
+def test_other_release_survives_a_reboot_in_debians_layout(request, lab, release, monkeypatch):
+    prefix = os.path.join(os.environ.get("HAVEN_NEWER", build() + "/newer"), "" if release == "18" else "postgresql-" + release)
+    if not glob.glob(prefix + "/bin/postgres"):
+        pytest.skip("packaging/newer-servers has not installed PostgreSQL " + release)
+    releases, add_node = lab.directory + "/releases", lab.add_node
+    os.mkdir(releases)
+    os.symlink(prefix, releases + "/" + release)
+    monkeypatch.setattr(lab, "add_node", lambda name, mounts: add_node(name, mounts=[*mounts, "bind:%s:/usr/lib/postgresql" % releases]))
+    monkeypatch.setattr(databases_haven, "PG_VERSION", release)
+    monkeypatch.setattr(ENGINES["postgresql"], "resource", "postgresql main { data = /var/lib/postgresql/%s/main }" % release)
+    p = Pair(request, lab, "postgresql")
+    assert p.sql("alpha", "show server_version").startswith(release)
+    p.c.power_cut_all()
+    for node in p.c.nodes:
+        p.c.power_on(node, start=False)
+        p.sh(node, "install -d -m 2775 -o postgres -g postgres /run/postgresql")  # as systemd-tmpfiles does
+        p.c[node].start()
+    p.writer.wait_commit(timeout=120)
+    p.wait_synchronous()
+    databases.check([p.writer])
