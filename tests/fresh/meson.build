@@ -10,6 +10,9 @@ foreach name, codename : {'12': 'bookworm', '13': 'trixie'}
        env: fresh_env, timeout: 7200, depends: lab_tools)
 endforeach
 
+test('fresh-databases', find_program('run'), args: files('test_databases.py'), suite: ['lab', 'fresh'], env: lab_env, timeout: 3600,
+     depends: lab_tools, priority: -2)
+
 cross_env = lab_env # a copy
 cross_env.set('HAVEN_DEBIAN', 'trixie')
 foreach architecture, priority : {'arm64': 1, 'i386': -1} # the longest first, the shortest last

@@ -24,7 +24,7 @@ class Upgradable(Pair):
         install = kind.install
 
         def install_with_overlay(machine, options):
-            machine.run("sh", "-c", "mkdir /run/upper /run/work; mount -t overlay -o lowerdir=$0,upperdir=/run/upper,workdir=/run/work lab $0",
+            machine.run("sh", "-c", "mkdir /run/up /run/work; mount -t overlay -o lowerdir=$0,upperdir=/run/up,workdir=/run/work lab $0",
                         os.path.dirname(PROGRAMS[name]))
             install(machine, options)
         monkeypatch.setattr(kind, "install", staticmethod(install_with_overlay))
@@ -105,7 +105,8 @@ def test_system_tables_of_another_series_are_upgraded_on_each_node(request, lab)
     files = [p.sh(node, "stat -c %%i %s/ibdata1" % p.data) for node in p.c.nodes]
     p.database("restart")
     for node in p.c.nodes:
-        wait_for(lambda: p.sh(node, "cat " + record).startswith(p.sql(node, "select version()").split("-")[0]), 120, node + " is upgraded", 1)
+        release = p.sql(node, "select version()").split("-")[0]
+        wait_for(lambda: p.sh(node, "cat " + record).startswith(release), 120, node + " is upgraded", 1)
         p.wait_rows(node)
     p.c.haven("move", GROUP, "alpha")
     p.wait_synchronous()
@@ -137,7 +138,8 @@ def test_first_start_waits_for_a_disk_of_the_fstab(request, lab):
     c = databases_haven.make_cluster(lab, "postgresql")
     request.node.haven_clusters = [c]
     point, alpha = "/var/lib/postgresql/" + PG_VERSION, c.machine("alpha")
-    alpha.run("sh", "-c", "mv $0 $0.disk; mkdir $0; echo $0.disk $0 none bind,nofail >/run/fstab; mount --bind /run/fstab /etc/fstab", point)
+    alpha.run("sh", "-c", "mv $0 $0.disk; mkdir $0; echo $0.disk $0 none bind,nofail >/run/fstab", point)
+    alpha.run("mount", "--bind", "/run/fstab", "/etc/fstab")
     c.start(wait=False)
     assert "/etc/fstab" in health.wait_problem(c, FAILING, node="alpha")["cause"]
     assert c["beta"].status()["groups"][0]["state"] != "started"
