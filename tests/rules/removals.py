@@ -58,14 +58,18 @@ REMOVALS = [
      "m->ballot.term != c->state.term || c->state.voted_for != NODE_NONE)", "m->ballot.term != c->state.term)", "two-ask-for-one-term"),
     ("votes near a leader", 1, E,
      "        return cluster_is_leader_with_lease(c) ||\n"
-     "               (has_active_leader(c) && c->leader != candidate && !persistence_has_write_error(c, c->leader));",
+     "               (has_active_leader(c) && c->leader != candidate &&\n"
+     "                !persistence_has_write_error(c, c->leader) &&\n"
+     "                !(is_leader_off_network(c) && is_on_network(c, candidate)));",
      "        return cluster_is_leader_with_lease(c);", "leader-unheard-for-a-moment"),
     ("silence at start is not waited for: no promise may stand", 1, "sim/world/machine.c",
      "m->shared_state = (struct cluster_shared_state){.last_ack = machine_clock(w, m)};",
      "m->shared_state = (struct cluster_shared_state){.last_ack = {0}};", "voter-reboots-and-votes-at-once"),
     ("a leader with a lease votes", 2, E,
      ["        return cluster_is_leader_with_lease(c) ||\n"
-      "               (has_active_leader(c) && c->leader != candidate && !persistence_has_write_error(c, c->leader));",
+      "               (has_active_leader(c) && c->leader != candidate &&\n"
+      "                !persistence_has_write_error(c, c->leader) &&\n"
+      "                !(is_leader_off_network(c) && is_on_network(c, candidate)));",
       "        if (leader_prevents_vote(c, from) || c->role == ROLE_LEADER)"],
      ["        return has_active_leader(c) && c->leader != candidate;", "        if (leader_prevents_vote(c, from))"], None),
     ("stepping down is no answer", 2, E,
@@ -367,7 +371,9 @@ REMOVALS = [
      "word-of-a-former-boot"),
     ("a leader with a lease votes, and who asks does not stop when it hears it", 2, [E, E, L],
      ["        return cluster_is_leader_with_lease(c) ||\n"
-      "               (has_active_leader(c) && c->leader != candidate && !persistence_has_write_error(c, c->leader));",
+      "               (has_active_leader(c) && c->leader != candidate &&\n"
+      "                !persistence_has_write_error(c, c->leader) &&\n"
+      "                !(is_leader_off_network(c) && is_on_network(c, candidate)));",
       "        if (leader_prevents_vote(c, from) || c->role == ROLE_LEADER)",
       "        if (c->role != ROLE_FOLLOWER)\n                election_step_down(c, \"another node is the leader\");"],
      ["        return has_active_leader(c) && c->leader != candidate;", "        if (leader_prevents_vote(c, from))",
@@ -388,8 +394,7 @@ REMOVALS = [
      "               version_compare(is->committed, c->saved_version) <= 0;",
      "        return is && persistence_has_write_error(c, node);", "cannot-write-and-the-word-is-lost"),
     ("a leader that cannot write is relieved before the other's vote is written", 33, "src/cluster/consensus/persistence.c",
-     "        return c->persistence.replacing_leader && c->campaign == BALLOT_VOTE &&\n"
-     "               c->saved_term != c->state.term;",
+     "        return c->replacing_leader && c->campaign == BALLOT_VOTE && c->saved_term != c->state.term;",
      "        return false;", "both-cannot-write"),
     ("a group starts where it cannot be served yet", 34, "src/cluster/placement/eligibility.c",
      "                return ELIGIBILITY_NOT_READY;", "                return ELIGIBILITY_OK;", "owner-and-switch-on-one-fuse"),
