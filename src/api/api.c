@@ -540,6 +540,14 @@ void api_set_world_accessible(struct api *api, bool all)
                             strerror(errno));
 }
 
+void api_remove_socket(struct api *api)
+{
+        if (!api || !api->path[0])
+                return;
+        unlink(api->path);
+        api->path[0] = '\0';
+}
+
 void api_free(struct api *api)
 {
         if (!api)
@@ -547,8 +555,7 @@ void api_free(struct api *api)
         for (int i = 0; i < API_CLIENTS_MAX; i++)
                 if (api->client[i])
                         api_client_close(api->client[i]);
-        if (api->path[0])
-                unlink(api->path);
+        api_remove_socket(api);
         uv_close((uv_handle_t *)&api->server, on_handle_closed);
         uv_close((uv_handle_t *)&api->tick, on_handle_closed);
         uv_close((uv_handle_t *)&api->debounce, on_handle_closed);

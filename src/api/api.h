@@ -108,6 +108,8 @@ int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, vo
 /* If `all` is true, lets every user connect and leaves access control to the hook `get_access`. Otherwise
  * only root and its group can connect, which is the initial setting. */
 void api_set_world_accessible(struct api *api, bool all);
+/* Keeps further clients from connecting. `api` may be NULL. */
+void api_remove_socket(struct api *api);
 /* Closes all connections and removes the socket. The event loop must run once more to free the memory.
  * Pending replies may still be sent afterwards, and are discarded. */
 void api_free(struct api *api);
