@@ -15,7 +15,7 @@ from lab.rtnl import enter_namespace
 from subjects.haven import HavenAddress
 from subjects.subject import Subject
 
-RUNS = 20
+RUNS, IDLE_PAIRS = 20, 15
 SESSIONS, DOWNLOADS, REQUESTS_PER_SECOND = 900, 100, 500
 TIMEOUT = 5
 REQUEST = b"GET / HTTP/1.1\r\nHost: bench\r\n%s\r\n"
@@ -57,7 +57,9 @@ class HavenKeeping(HavenAddress):
     def __init__(self, lab):
         Subject.__init__(self, lab)
         group = group_text("web", ["alpha", "beta"], self.address, "keep-connections = 5m")
-        self.cluster = Cluster(lab, ["alpha", "beta"], groups=[group], watch=False)
+        self.plain_address = lab.floating(112)
+        self.cluster = Cluster(lab, ["alpha", "beta"], groups=[group, group_text("plain", ["alpha", "beta"], self.plain_address)],
+                               watch=False)
 
 
 ALL = {"haven": HavenKeeping, "keepalived": subjects.Keepalived, "pacemaker": subjects.Pacemaker}
@@ -156,13 +158,29 @@ def switch_during_upload(address, move, target):
             return 0
 
 
+def share_without_forwarding(subject):
+    """Returns the throughput after the last kept connection has ended, as a share of that of a group without the setting."""
+    subject.move_back()
+    wait_for(lambda: not subject.beta.holds(subject.address), subject.settle_max, subject.log)
+    shares = []
+    for _ in range(IDLE_PAIRS):
+        rates = []
+        for address in (subject.address, subject.plain_address):
+            with socket.create_connection((address, 81), TIMEOUT) as connection:
+                connection.sendall(b"u")
+                rates.append(upload_rate(connection))
+        shares.append(rates[0] / rates[1])
+    return statistics.median(shares)
+
+
 def measure(subject, runs):
     """Runs in the client's network namespace."""
     asyncio.run(wait_served(subject.address, "alpha"))
     moves = [(subject.move_away, "beta"), (subject.move_back, "alpha")]
     shares = [switch_during_upload(subject.address, *move) for move in moves * 2]
     counts = [asyncio.run(switch_under_load(subject.address, *moves[run % 2])) for run in range(runs)]
-    return [*map(sum, zip(*counts)), statistics.median(shares)]
+    return [*map(sum, zip(*counts)), statistics.median(shares),
+            "%.0f%%" % (100 * share_without_forwarding(subject)) if isinstance(subject, HavenKeeping) else ""]
 
 
 def run_subject(kind, runs):
@@ -182,14 +200,15 @@ def run_subject(kind, runs):
 
 def main(a):
     began = time.monotonic()
-    print("| %d switchovers | connections broken | requests failed | throughput of a remaining connection |\n|---|---:|---:|---:|" % a.runs)
+    print("| %d switchovers | connections broken | requests failed | throughput of a remaining connection | without forwarding |" % a.runs)
+    print("|---|---:|---:|---:|---:|")
     for kind in map(ALL.get, a.subjects):
         why = debian.ensure((*kind.packages, "haproxy")) or kind.missing()
         if why:
             print("%s is left out: %s" % (kind.name, why), file=sys.stderr)
             continue
-        broken, failed, requests, share = run_subject(kind, a.runs)
-        print("| %s | %d of %d | %d of %d | %.0f%% |" % (
-            kind.title, broken, a.runs * (SESSIONS + DOWNLOADS), failed, requests, 100 * share), flush=True)
+        broken, failed, requests, share, idle = run_subject(kind, a.runs)
+        print("| %s | %d of %d | %d of %d | %.0f%% | %s |" % (
+            kind.title, broken, a.runs * (SESSIONS + DOWNLOADS), failed, requests, 100 * share, idle), flush=True)
     print("\n%d s" % (time.monotonic() - began))
     return 0
