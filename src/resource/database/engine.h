@@ -25,6 +25,7 @@
 
 struct data_context;
 struct data_operations;
+struct data_role_phases;
 
 enum data_step_result {
         DATA_STEP_DONE, /* The desired state is reached. The next iteration runs after `inspect_interval_ms`. */
@@ -32,7 +33,8 @@ enum data_step_result {
         DATA_STEP_PENDING,
         /* The step failed, and the status text gives the reason. The step is retried after a delay that grows
          * to 10 s, or to 2 s if the goal is DATA_GOAL_PRIMARY. */
-        DATA_STEP_FAILED
+        DATA_STEP_FAILED,
+        DATA_STEP_NEXT /* Only from a phase of a role (role.h): the phase is complete, and the next one runs. */
 };
 
 struct data_engine {
@@ -62,19 +64,8 @@ struct data_engine {
          * it. A running server that does not respond in time keeps its previous role (d->previous.role).
          * DATA_ROLE_FAILED is reserved for failed steps. */
         void (*inspect)(struct data_context *d);
-        /* Takes one step toward replicating from d->desired.owner. That node is the primary. If it is
-         * DATA_NO_NODE or this node, the server is to run read-only, or stay stopped if there is no data. A
-         * server that accepts writes is stopped first. */
-        enum data_step_result (*step_as_replica)(struct data_context *d);
-        /* Takes one step toward being the primary. Called only if d->desired.epoch has not ended and the
-         * local data may be used.
-         *
-         * Before the first write, the server must be set up to wait for the replicas in d->desired.wait. The
-         * engine must call data_begin_primary_epoch() immediately before the server begins to accept writes.
-         *
-         * If the server is already the primary, the function applies any change of d->desired.wait. It also
-         * calls data_begin_primary_epoch() if d->desired.epoch is newer than d->observed.epoch. */
-        enum data_step_result (*step_as_primary)(struct data_context *d);
+        const struct data_role_phases
+                *phases; /* The steps toward the roles of primary and replica (role.h). */
         /* Takes one step toward a clean shutdown. */
         enum data_step_result (*step_to_shutdown)(struct data_context *d);
         /* Functions for the operations of `haven database` (operation.h); NULL if the engine supports
@@ -148,6 +139,11 @@ struct data_context {
         /* A second background child process, which can run at the same time as `job`. */
         struct data_job side_job;
         struct data_server_process server;
+        /* The last copy of a primary's data that this process has begun (replace_data.h). */
+        struct {
+                uint8_t source;
+                struct epoch choice; /* desired.choice at that time. */
+        } replacement;
         /* A promotion is in progress: data_begin_primary_epoch() was called, but no inspection has seen the
          * server as primary yet. */
         bool promoting;

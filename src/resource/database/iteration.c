@@ -13,6 +13,7 @@
 #include "resource/database/mounts.h"
 #include "resource/database/operation.h"
 #include "resource/database/process.h"
+#include "resource/database/role.h"
 #include "resource/database/upgrade.h"
 
 #include <errno.h>
@@ -252,7 +253,7 @@ static void update_data_marker_file(struct data_context *d)
 static enum data_step_result run_as_replica(struct data_context *d)
 {
         if (!data_mounts_are_missing(d))
-                return d->engine->step_as_replica(d);
+                return data_role_step_as_replica(d);
         if (d->engine->step_to_shutdown(d) == DATA_STEP_PENDING)
                 return DATA_STEP_PENDING;
         (void)data_mounts_are_missing(d);
@@ -312,7 +313,7 @@ static enum data_step_result step_as_primary(struct data_context *d)
                 return DATA_STEP_FAILED;
         if (d->observed.role == DATA_ROLE_REPLICA)
                 data_kill_blocking_sessions(d);
-        return d->engine->step_as_primary(d);
+        return data_role_step_as_primary(d);
 }
 
 /* Takes one step as a replica. Records the version of the cluster state that names the primary, and ignores

@@ -4,6 +4,7 @@
 
 #include "resource/database/engine.h"
 #include "resource/database/operation_protocol.h"
+#include "resource/database/role.h"
 
 #define DATA_RESYNC_MESSAGE                                                                                  \
         "this replica is being resynchronized with the primary; wait until that has finished"
@@ -37,11 +38,11 @@ struct data_operations {
          * *ret_lowers_limits if the primary's files lower a limit such as max_connections (see
          * `lowers_limits` in operation_protocol.h). */
         bool (*check_restart)(struct data_context *d, bool *ret_lowers_limits);
-        /* Makes the engine's step_as_replica() replace the data with a new copy. Without `accept_loss`, the
+        /* Makes the engine's resynchronize() replace the data with a new copy. Without `accept_loss`, the
          * old data is deleted only if the primary is known to have all of it. */
         bool (*rebuild_begin)(struct data_context *d, bool accept_loss);
-        /* Takes one step of a rebuild; called in each iteration until the new copy is in place. The engine's
-         * step_as_replica() runs in the same iteration only if this function returns DATA_STEP_DONE. */
+        /* Takes one step of a rebuild; called in each iteration until the new copy is in place. The phases
+         * of the replica role run in the same iteration only if this function returns DATA_STEP_DONE. */
         enum data_step_result (*rebuild_prepare)(struct data_context *d);
         bool (*rebuild_is_done)(struct data_context *d);
         /* Cancels a rebuild. Goes back to the old data if it is still intact, and returns true in that
@@ -81,11 +82,4 @@ bool data_pause_end(struct data_context *d);
 static inline bool data_replay_is_applying(enum data_replay_state replay)
 {
         return replay == DATA_REPLAY_RUNNING || replay == DATA_REPLAY_LOCAL;
-}
-
-/* Returns true if another node is the primary and this node is to replicate from it. */
-static inline bool data_should_replicate_from_peer(const struct data_context *d)
-{
-        return d->desired.goal == DATA_GOAL_REPLICA && d->desired.owner != DATA_NO_NODE &&
-               d->desired.owner != d->settings.self;
 }

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/role.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -311,12 +312,8 @@ static enum data_step_result promote_device(struct data_context *d, struct drbd_
                 data_end_primary_epoch(d);
                 return DATA_STEP_FAILED;
         }
-        int r = d->promoting ? 0 : data_begin_primary_epoch(d);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
+        if (!d->promoting && !data_role_enter_epoch(d))
                 return DATA_STEP_FAILED;
-        }
         m->needs_mkfs = d->desired.begin == DATA_START_EMPTY && d->settings.filesystem[0] != '\0' &&
                         drbd_disk_is_blank(d->settings.disk, false) == 1;
         data_set_status(d, "promoting to primary");
@@ -445,28 +442,8 @@ static enum data_step_result execute_planned_action(struct data_context *d, stru
         return start_drbdadm(d, action_commands[plan->action].word, action_commands[plan->action].option);
 }
 
-/* Records a new epoch for a device that stayed primary while haven was not running. If the cluster counts the
- * peer as synchronous in that epoch, DRBD must be connected to the peer or have suspended I/O. If neither is
- * true, DRBD is acknowledging writes that the peer lacks, so this node gives up the primary role instead. */
-static enum data_step_result enter_new_epoch(struct data_context *d, const struct drbd_engine *m,
-                                             const struct drbd_desired_state *w)
-{
-        if (!w->peer_removed && m->state.connection != DRBD_CONNECTED && !m->state.io_suspended) {
-                data_end_primary_epoch(d);
-                data_set_status(
-                        d,
-                        "cannot remain primary: DRBD is not replicating to %s, which the cluster still counts as a synchronous replica. A failover could lose writes, so haven stops the group on this node",
-                        drbd_peer_name(d));
-                return DATA_STEP_FAILED;
-        }
-        int r = data_begin_primary_epoch(d);
-        if (r == 0)
-                return DATA_STEP_PENDING;
-        data_set_status(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
-        return DATA_STEP_FAILED;
-}
-
-static enum data_step_result step_toward_goal(struct data_context *d, enum data_goal goal)
+/* Collects the result of the last command, and reads or creates the metadata. */
+static enum data_step_result prepare_device(struct data_context *d, enum data_goal goal)
 {
         struct drbd_engine *m = drbd_get_engine(d);
         struct drbd_desired_state desired = drbd_build_desired_state(d, goal);
@@ -497,40 +474,95 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
                 return start_drbdadm(d, "get-gi", NULL);
         if (!m->has_metadata && !m->state.exists)
                 return create_metadata(d, m);
-        if (goal == DATA_GOAL_PRIMARY && m->state.primary && m->needs_mkfs)
-                return create_filesystem(d, m);
-        if (goal == DATA_GOAL_PRIMARY && m->state.primary &&
-            epoch_compare(d->desired.epoch, d->persistent.led) > 0)
-                return enter_new_epoch(d, m, &desired);
-        enum data_step_result kept =
-                goal == DATA_GOAL_REPLICA ? keep_data_before_connecting(d, m) : DATA_STEP_DONE;
-        if (kept != DATA_STEP_DONE)
-                return kept;
+        return DATA_STEP_NEXT;
+}
+
+static enum data_step_result plan_and_execute(struct data_context *d, enum data_goal goal)
+{
+        struct drbd_engine *m = drbd_get_engine(d);
+        struct drbd_desired_state desired = drbd_build_desired_state(d, goal);
         struct drbd_plan plan = drbd_plan_next_action(&m->state, &desired);
+
         return execute_planned_action(d, m, &plan);
 }
 
-static enum data_step_result step_as_replica(struct data_context *d)
+static enum data_step_result start_as_primary(struct data_context *d)
 {
-        return step_toward_goal(d, DATA_GOAL_REPLICA);
+        struct drbd_engine *m = drbd_get_engine(d);
+        enum data_step_result step = prepare_device(d, DATA_GOAL_PRIMARY);
+
+        return step == DATA_STEP_NEXT && m->state.primary && m->needs_mkfs ? create_filesystem(d, m) : step;
 }
 
-static enum data_step_result step_as_primary(struct data_context *d)
+/* A device that stayed primary while haven was not running gets a new epoch. If the cluster counts the peer as
+ * synchronous in that epoch, DRBD must be connected to the peer or have suspended I/O. If neither is true, DRBD
+ * is acknowledging writes that the peer lacks, so this node gives up the primary role instead. */
+static enum data_step_result update_sync_set(struct data_context *d)
 {
-        return step_toward_goal(d, DATA_GOAL_PRIMARY);
+        const struct drbd_engine *m = drbd_get_engine(d);
+
+        if (!data_role_has_newer_epoch(d) || drbd_build_desired_state(d, DATA_GOAL_PRIMARY).peer_removed ||
+            m->state.connection == DRBD_CONNECTED || m->state.io_suspended)
+                return DATA_STEP_NEXT;
+        data_end_primary_epoch(d);
+        data_set_status(
+                d,
+                "cannot remain primary: DRBD is not replicating to %s, which the cluster still counts as a synchronous replica. A failover could lose writes, so haven stops the group on this node",
+                drbd_peer_name(d));
+        return DATA_STEP_FAILED;
+}
+
+static enum data_step_result serve(struct data_context *d)
+{
+        /* The device has just entered a new epoch, which the next inspection takes into account. */
+        return d->promoting ? DATA_STEP_PENDING : plan_and_execute(d, DATA_GOAL_PRIMARY);
+}
+
+static enum data_step_result promote(struct data_context *d)
+{
+        if (!drbd_get_engine(d)->state.primary || !data_role_has_newer_epoch(d))
+                return plan_and_execute(d, DATA_GOAL_PRIMARY);
+        return update_sync_set(d) == DATA_STEP_NEXT && data_role_enter_epoch(d) ? DATA_STEP_PENDING
+                                                                                : DATA_STEP_FAILED;
+}
+
+static enum data_step_result start_as_replica(struct data_context *d)
+{
+        enum data_step_result step = prepare_device(d, DATA_GOAL_REPLICA);
+
+        if (step != DATA_STEP_NEXT)
+                return step;
+        step = keep_data_before_connecting(d, drbd_get_engine(d));
+        return step == DATA_STEP_DONE ? DATA_STEP_NEXT : step;
+}
+
+static enum data_step_result follow(struct data_context *d)
+{
+        return plan_and_execute(d, DATA_GOAL_REPLICA);
 }
 
 static enum data_step_result step_to_shutdown(struct data_context *d)
 {
-        return step_toward_goal(d, DATA_GOAL_DOWN);
+        enum data_step_result step = prepare_device(d, DATA_GOAL_DOWN);
+
+        return step == DATA_STEP_NEXT ? plan_and_execute(d, DATA_GOAL_DOWN) : step;
 }
+
+/* plan.c also demotes the device, and DRBD resynchronizes it. */
+static const struct data_role_phases phases = {
+        .start_as_primary = start_as_primary,
+        .promote = promote,
+        .update_sync_set = update_sync_set,
+        .serve = serve,
+        .start_as_replica = start_as_replica,
+        .follow = follow,
+};
 
 const struct data_engine data_engine = {
         .name = "drbd",
         .sync_set_max = 0,
         .init = engine_init,
         .inspect = drbd_inspect_device,
-        .step_as_replica = step_as_replica,
-        .step_as_primary = step_as_primary,
+        .phases = &phases,
         .step_to_shutdown = step_to_shutdown,
 };

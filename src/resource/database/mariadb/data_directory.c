@@ -130,16 +130,6 @@ const char *maria_private_path(const struct data_settings *s, const char *name,
         return path;
 }
 
-bool maria_invalidate_data(struct data_context *d)
-{
-        int r = data_invalidate_replica(d);
-
-        if (r != 0)
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
-        return r == 0;
-}
-
 /* Each server needs its own temporary directory, because a starting server deletes all temporary tables
  * there, including those of another running server. The directory is next to the state file instead of on the
  * data disk, so that haven's queries still work when the data disk is full. */

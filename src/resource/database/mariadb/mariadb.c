@@ -85,37 +85,24 @@ static int engine_init(struct data_context *d)
         return r;
 }
 
-static enum data_step_result step_to_shutdown(struct data_context *d)
-{
-        struct maria_engine *m = maria_get_engine(d);
-
-        if (data_job_is_running(d)) {
-                data_job_terminate(d);
-                return DATA_STEP_PENDING;
-        }
-        data_job_clear(d);
-        m->needs_clone = false;
-        if (m->state.pid <= 0) {
-                m->transition_start = 0;
-                data_set_status(d, "the server is stopped");
-                return DATA_STEP_DONE;
-        }
-        /* Demote first, because a clean shutdown would complete the waiting commits as if they had been
-         * acknowledged. */
-        if (m->state.managed && m->state.responsive && d->observed.role == DATA_ROLE_PRIMARY)
-                return maria_demote(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
-        data_set_status(d, "the server is shutting down");
-        return maria_stop_server(d);
-}
+static const struct data_role_phases phases = {
+        .start_as_primary = maria_start_as_primary,
+        .promote = maria_promote,
+        .update_sync_set = maria_update_sync_set,
+        .serve = maria_serve,
+        .demote = maria_demote_if_primary,
+        .resynchronize = maria_resynchronize,
+        .start_as_replica = maria_start_as_replica,
+        .follow = maria_follow,
+};
 
 const struct data_engine data_engine = {
         .name = "mariadb",
         .sync_set_max = 2,
         .init = engine_init,
         .inspect = maria_inspect,
-        .step_as_replica = maria_step_as_replica,
-        .step_as_primary = maria_step_as_primary,
-        .step_to_shutdown = step_to_shutdown,
+        .phases = &phases,
+        .step_to_shutdown = maria_step_to_shutdown,
         .probe = maria_probe_server,
         .kill_blocking_sessions = maria_kill_blocking_sessions,
         .end_client_sessions = maria_end_client_sessions,

@@ -13,12 +13,12 @@
  * GTIDs always denote the same transaction, even if a node has been the primary twice. */
 #pragma once
 
-#include "resource/database/engine.h"
 #include "resource/database/mariadb/accounts.h"
 #include "resource/database/mariadb/config/option_files.h"
 #include "resource/database/mariadb/config/readiness.h"
 #include "resource/database/mariadb/replication/gtid.h"
 #include "resource/database/mariadb/table_scan.h"
+#include "resource/database/role.h"
 
 #include <mysql.h>
 
@@ -483,10 +483,22 @@ void maria_events_copy_status(struct data_context *d, MYSQL_RES *result);
 /* Enables MariaDB's scheduled events and its event scheduler after a promotion. */
 void maria_events_enable(struct data_context *d);
 
-/* Implements data_engine.step_as_primary() (replication/primary.c). */
-enum data_step_result maria_step_as_primary(struct data_context *d);
-/* Implements data_engine.step_as_replica() (replication/replica.c). */
-enum data_step_result maria_step_as_replica(struct data_context *d);
+/* The phases of the roles (role.h) that start and stop the server, and data_engine.step_to_shutdown() (roles.c). */
+enum data_step_result maria_start_as_primary(struct data_context *d);
+enum data_step_result maria_demote_if_primary(struct data_context *d);
+enum data_step_result maria_resynchronize(struct data_context *d);
+enum data_step_result maria_start_as_replica(struct data_context *d);
+enum data_step_result maria_step_to_shutdown(struct data_context *d);
+/* Stops receiving changes, because there is no primary. */
+enum data_step_result maria_run_without_primary(struct data_context *d);
+/* The other phases of the primary (replication/primary.c). */
+enum data_step_result maria_promote(struct data_context *d);
+enum data_step_result maria_update_sync_set(struct data_context *d);
+enum data_step_result maria_serve(struct data_context *d);
+/* Starts the stopped server of a replica, unless it must wait for a primary or get new data
+ * (replication/replica.c). */
+enum data_step_result maria_start_replica_server(struct data_context *d);
+enum data_step_result maria_follow(struct data_context *d);
 /* Returns true if `node` is the configured replication source. */
 bool maria_replicates_from(const struct data_context *d, uint8_t node);
 /* Starts to replicate from `node`, which deletes the relay log. Replication must be stopped. Returns false and
@@ -521,9 +533,6 @@ int maria_write_group_marker(const struct data_settings *s);
 /* Writes the path of `name` in MARIA_PRIVATE_DIR to `path`, and returns `path`. */
 const char *maria_private_path(const struct data_settings *s, const char *name,
                                char path[static MARIA_PATH_SIZE]);
-/* Marks the local data as invalid with data_invalidate_replica(), so that this node is not promoted until it
- * has caught up. Returns false and sets the status text on failure. */
-bool maria_invalidate_data(struct data_context *d);
 #define MARIA_TMPDIR_SIZE (DATA_PATH_SIZE + 48)
 /* Creates a private directory for the server's temporary files, and returns "TMPDIR=..." for its environment.
  * Returns NULL if that fails; the server then uses the system's directory. The option files may specify

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/replace_data.h"
 
 #include <errno.h>
 #include <string.h>
@@ -100,9 +101,7 @@ static bool rebuild_begin(struct data_context *d, bool accept_loss)
         return true;
 }
 
-/* Stops replication and waits until the cluster removes this node from the synchronous set. Only a working
- * primary can request that removal. Until then, a failover might need the local data, so
- * maria_clone_from_primary() must not invalidate it yet. */
+/* Stops replication, so that the cluster removes this node from the synchronous set. */
 static enum data_step_result leave_sync_set(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -111,8 +110,6 @@ static enum data_step_result leave_sync_set(struct data_context *d)
                 data_set_status(d, "cannot stop replication: %s", m->sql_error);
                 return DATA_STEP_FAILED;
         }
-        data_set_status(d, "waiting until %s no longer counts this replica as synchronous",
-                        d->settings.node[d->desired.owner].name);
         return DATA_STEP_PENDING;
 }
 
@@ -124,7 +121,7 @@ static enum data_step_result rebuild_prepare(struct data_context *d)
 
         if (rebuild_has_begun)
                 return DATA_STEP_DONE;
-        if ((d->desired.set >> d->settings.self & 1) != 0)
+        if (data_replacement_awaits_removal(d))
                 return leave_sync_set(d);
         enum data_step_result step = maria_clone_from_primary(
                 d, m->clone_reason[0] != '\0' ? m->clone_reason : MANUAL_REBUILD_REASON);

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/mariadb/directory.h"
+#include "resource/database/replace_data.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -125,7 +126,7 @@ static bool record_outside_run(struct data_context *d)
         const struct data_persistent_state *p = &d->persistent;
         bool was_last_primary = epoch_compare(p->led, p->epoch) >= 0;
 
-        if ((!was_last_primary && !p->unproven && !maria_invalidate_data(d)) ||
+        if ((!was_last_primary && !p->unproven && !data_replacement_invalidate(d)) ||
             maria_mark_outside_run(&d->settings) != 0)
                 return false;
         data_log_event(

@@ -524,13 +524,23 @@ static enum data_step_result step_to_shutdown(struct data_context *d)
         return step;
 }
 
+static const struct data_role_phases phases = {
+        .start_as_primary = pg_prepare_primary,
+        .promote = pg_promote,
+        .update_sync_set = pg_update_sync_set,
+        .serve = pg_serve,
+        .demote = pg_demote,
+        .resynchronize = pg_resynchronize,
+        .start_as_replica = pg_prepare_replica,
+        .follow = pg_follow,
+};
+
 extern const struct data_engine data_engine;
 const struct data_engine data_engine = {.name = "postgresql",
                                         .log_directory = "pg_wal",
                                         .init = engine_init,
                                         .inspect = engine_inspect,
-                                        .step_as_replica = pg_step_as_replica,
-                                        .step_as_primary = pg_step_as_primary,
+                                        .phases = &phases,
                                         .probe = pg_probe_server,
                                         .kill_blocking_sessions = pg_kill_blocking_sessions,
                                         .end_client_sessions = pg_end_client_sessions,

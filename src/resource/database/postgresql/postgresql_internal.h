@@ -8,8 +8,8 @@
  * config/limits.c. */
 #pragma once
 
-#include "resource/database/engine.h"
 #include "resource/database/postgresql/config/parser.h"
+#include "resource/database/role.h"
 
 #include <libpq-fe.h>
 
@@ -208,6 +208,7 @@ struct pg_engine {
         uint64_t requested_sync_nodes; /* The nodes of the last pg_set_sync_replicas(). */
         bool sync_requested;           /* `requested_sync_nodes` is valid. */
         uint64_t sync_nodes;           /* The nodes that commits are known to wait for. */
+        uint64_t chosen_sync_nodes;    /* The replicas that pg_update_sync_set() has last put in the list. */
         uint64_t sync_slots_due; /* When synchronized_standby_slots is next checked for outside changes. */
         /* Replicas that were allowed to become synchronous (d->desired.may_join) in the previous loop
          * iteration. */
@@ -254,7 +255,6 @@ struct pg_engine {
         bool redundant;
         bool needs_clone;     /* The data can neither replicate nor be rewound, and needs a new copy. */
         bool installing_copy; /* The new copy is complete, and is being moved into place. */
-        uint8_t copied_from;
         struct {
                 dev_t device;
                 uint64_t bytes;
@@ -286,11 +286,9 @@ static inline struct pg_engine *pg_get_engine(const struct data_context *d)
         return d->engine_state;
 }
 
-/* Returns true if this node is to replicate from another node. */
 static inline bool pg_has_primary(const struct data_context *d)
 {
-        return d->desired.goal == DATA_GOAL_REPLICA && d->desired.owner != DATA_NO_NODE &&
-               d->desired.owner != d->settings.self;
+        return data_should_replicate_from_peer(d);
 }
 
 /* A libpq connection parameter. The libpq wrappers that follow (sql.c) wait for at most `ms` milliseconds. */
@@ -457,8 +455,11 @@ void pg_slot_drop(PGconn *conn, const char *name);
  * slots (replication/user_slots.c). */
 void pg_user_slots_maintain(struct data_context *d);
 
-/* Implements data_engine.step_as_primary() (replication/primary.c). */
-enum data_step_result pg_step_as_primary(struct data_context *d);
+/* The phases of the primary role (replication/primary.c). */
+enum data_step_result pg_prepare_primary(struct data_context *d);
+enum data_step_result pg_promote(struct data_context *d);
+enum data_step_result pg_update_sync_set(struct data_context *d);
+enum data_step_result pg_serve(struct data_context *d);
 
 /* Checks the settings that affect the durability of commits (config/durability.c). Without `thorough`, runs
  * only the urgent checks. */
@@ -608,7 +609,10 @@ PGconn *pg_connect_local(const struct data_context *d, const char *database, cha
  * checkpoint. */
 bool pg_has_no_user_objects(struct data_context *d);
 
-/* Implements data_engine.step_as_replica() (replication/replica.c). */
-enum data_step_result pg_step_as_replica(struct data_context *d);
+/* The phases of the replica role (replication/replica.c). */
+enum data_step_result pg_demote(struct data_context *d);
+enum data_step_result pg_resynchronize(struct data_context *d);
+enum data_step_result pg_prepare_replica(struct data_context *d);
+enum data_step_result pg_follow(struct data_context *d);
 /* Returns true if there is a primary and the server may connect to it. */
 bool pg_may_replicate(const struct data_context *d);

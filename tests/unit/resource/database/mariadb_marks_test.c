@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "resource/database/replace_data.h"
 
 #include <fcntl.h>
 #include <setjmp.h>
@@ -58,7 +59,7 @@ bool maria_accounts_create(struct data_context *of)
 {
         return true;
 }
-bool maria_invalidate_data(struct data_context *of)
+bool data_replacement_invalidate(struct data_context *of)
 {
         invalidated = true;
         return true;

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/replace_data.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -165,8 +166,6 @@ void maria_clone_remove_metadata(const struct data_settings *s)
 
 /* The replica's side. */
 
-static struct epoch copied_choice; /* d->desired.choice when the last copy began. */
-
 struct transfer_tools {
         char program[DATA_PATH_SIZE], mbstream[DATA_PATH_SIZE], mariabackup[DATA_PATH_SIZE], secret[64];
 };
@@ -206,7 +205,7 @@ static int start_clone_receiver(struct data_context *d)
 
         if (!find_transfer_tools(d, &h) || !maria_preserve_old_data(d))
                 return -ENOENT;
-        copied_choice = d->desired.choice;
+        data_replacement_begin(d);
         m->clone_end = (typeof(m->clone_end)){.owner = d->desired.owner};
         text_format(port, sizeof(port), "%u", number != 0 ? number : m->config.port);
         int r = data_job_start(d, "clone", argv, environment);
@@ -399,7 +398,7 @@ static enum data_step_result finish_clone(struct data_context *d)
                 text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
         if (maria_install_new_data(d, name) != 0)
                 return DATA_STEP_FAILED;
-        data_keep_release(d, copied_choice);
+        data_replacement_finish(d);
         if (m->old_data_redundant && !empty)
                 maria_mark_old_data_redundant(&d->settings);
         m->needs_clone = m->damaged = m->keep_unacked = m->divergence_saved = m->recovery_id_differs =
@@ -434,9 +433,9 @@ static enum data_step_result start_clone(struct data_context *d, const char *why
 
         if (why != NULL && why != m->clone_reason)
                 text_copy(m->clone_reason, sizeof(m->clone_reason), why);
-        int r = data_invalidate_replica(d);
-        if (r == 0)
-                r = maria_clear_saved_position(d);
+        if (!data_replacement_invalidate(d))
+                return DATA_STEP_FAILED;
+        int r = maria_clear_saved_position(d);
         if (r != 0) {
                 data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
                                 data_error_text(-r));

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/mariadb/directory.h"
+#include "resource/database/replace_data.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -52,7 +53,7 @@ static void reject_transaction(struct data_context *d, struct gtid g, bool is_lo
                         text);
         text_format(m->clone_reason, sizeof(m->clone_reason),
                     "this replica has transaction %s, which is not in the history of the primary", text);
-        (void)maria_invalidate_data(d);
+        (void)data_replacement_invalidate(d);
 }
 
 void maria_history_compare(struct data_context *d)

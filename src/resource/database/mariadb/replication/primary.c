@@ -213,7 +213,7 @@ static void set_primary_status(struct data_context *d)
                 data_set_status(d, "primary%s%s", filter, tables);
 }
 
-static enum data_step_result maintain_primary(struct data_context *d)
+enum data_step_result maria_update_sync_set(struct data_context *d)
 {
         /* Skip update_sync_replica() while writers are locked out, because the global read lock would block
          * its account changes. */
@@ -221,14 +221,11 @@ static enum data_step_result maintain_primary(struct data_context *d)
                                      : maria_strict_break_deadlock(d)     ? DATA_STEP_PENDING
                                                                           : update_sync_replica(d);
 
-        if (step != DATA_STEP_DONE)
-                return step;
-        int r = epoch_compare(d->desired.epoch, d->observed.epoch) > 0 ? data_begin_primary_epoch(d) : 0;
-        if (r != 0) {
-                data_set_status(d, "cannot continue as the primary: cannot write the state file %s: %s",
-                                d->settings.memory, data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        return step == DATA_STEP_DONE ? DATA_STEP_NEXT : step;
+}
+
+enum data_step_result maria_serve(struct data_context *d)
+{
         maria_serve_clone_requests(d);
         set_primary_status(d);
         for (uint8_t node = 0; node < DATA_NODES_MAX; node++)
@@ -282,7 +279,7 @@ static enum data_step_result end_replication_for_promotion(struct data_context *
         return DATA_STEP_FAILED;
 }
 
-static enum data_step_result promote_server(struct data_context *d)
+enum data_step_result maria_promote(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         enum data_step_result step = end_replication_for_promotion(d);
@@ -297,8 +294,6 @@ static enum data_step_result promote_server(struct data_context *d)
         int r = maria_write_group_marker(&d->settings);
         if (r == 0)
                 r = maria_save_primary_role(d);
-        if (r == 0)
-                r = data_begin_primary_epoch(d);
         if (r != 0) {
                 data_set_status(
                         d,
@@ -306,6 +301,8 @@ static enum data_step_result promote_server(struct data_context *d)
                         d->settings.data, d->settings.memory, data_error_text(-r));
                 return DATA_STEP_FAILED;
         }
+        if (!data_role_enter_epoch(d))
+                return DATA_STEP_FAILED;
         if (!maria_execute(m, "set global read_only = 0")) {
                 data_end_primary_epoch(d);
                 data_set_status(d, "cannot promote the server: %s", m->sql_error);
@@ -316,36 +313,4 @@ static enum data_step_result promote_server(struct data_context *d)
         m->recovery_id_differs = m->divergence_saved = m->tables_differ = false;
         set_primary_status(d);
         return DATA_STEP_PENDING;
-}
-
-enum data_step_result maria_step_as_primary(struct data_context *d)
-{
-        struct maria_engine *m = maria_get_engine(d);
-        char why[DATA_TEXT_SIZE];
-
-        m->needs_clone = false;
-        if (data_job_is_running(d) && strcmp(d->job.name, "clone") == 0)
-                data_job_terminate(d);
-        if (m->state.pid <= 0) {
-                enum maria_datadir_state is = maria_classify_datadir(&d->settings, why);
-
-                if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE) {
-                        data_set_status(d, "%s", why);
-                        return DATA_STEP_FAILED;
-                }
-                /* Let crash recovery keep the transactions that no replica has acknowledged, because clients
-                 * may have seen them commit while there was no synchronous replica. */
-                return is == MARIA_DATADIR_EMPTY ? maria_create_database(d) : maria_start_server(d, true);
-        }
-        if (!m->state.responsive)
-                return maria_wait_for_server(d);
-        if (!m->state.managed)
-                return maria_stop_server(d);
-        if (maria_kill_after_disk_full(d) ||
-            (!(m->writes_paused && m->state.is_primary) && !maria_unlock_writes(d)))
-                return DATA_STEP_PENDING;
-        enum data_step_result step = maria_prepare_server(d);
-        if (step != DATA_STEP_DONE)
-                return step;
-        return d->observed.role == DATA_ROLE_PRIMARY ? maintain_primary(d) : promote_server(d);
 }

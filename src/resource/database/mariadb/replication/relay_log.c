@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/replace_data.h"
 
 #include <dirent.h>
 #include <errmsg.h>
@@ -295,7 +296,7 @@ static enum data_step_result abandon_relay_log(struct data_context *d, const cha
         m->relay_lost = true;
         if (is_data_loss_accepted(d) || !data_state_node_ever_had_data(&d->persistent))
                 return DATA_STEP_DONE;
-        if (!maria_invalidate_data(d))
+        if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
         return d->observed.data == DATA_REPLICA_VERIFIED ? DATA_STEP_PENDING : DATA_STEP_DONE;
 }
@@ -406,5 +407,5 @@ bool maria_relay_prepare_discard(struct data_context *d)
         data_log_event(
                 d,
                 "discarding a relay log that is not fully applied. haven will fetch its transactions from the primary again; until then, this replica cannot be promoted");
-        return maria_invalidate_data(d);
+        return data_replacement_invalidate(d);
 }

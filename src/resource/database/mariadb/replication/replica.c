@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
-#include "resource/database/operation.h"
+#include "resource/database/replace_data.h"
 
 #include <string.h>
 
@@ -34,18 +34,6 @@ static void choose_replication_account(struct data_context *d, char user[static 
 
         text_format(user, 64, "%s%s", m->use_semisync ? MARIA_SYNC_USER_PREFIX : MARIA_ASYNC_USER_PREFIX,
                     d->settings.node[d->settings.self].name);
-}
-
-enum data_step_result maria_wait_for_promotion(struct data_context *d)
-{
-        const char *refusal = maria_get_engine(d)->refusal[d->desired.owner].text;
-
-        if (refusal[0] != '\0')
-                data_set_status(d, "%s", refusal);
-        else
-                data_set_status(d, "waiting for %s to become the primary",
-                                d->settings.node[d->desired.owner].name);
-        return DATA_STEP_PENDING;
 }
 
 static const char *trusted_ca(const struct data_context *d)
@@ -364,31 +352,17 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
         return s->io_connected ? report_replicating(d) : handle_io_thread_state(d);
 }
 
-static enum data_step_result run_without_primary(struct data_context *d)
-{
-        struct maria_engine *m = maria_get_engine(d);
-
-        m->owner = DATA_NO_NODE;
-        if (m->state.slave.io_running && !maria_stop_io_thread(m)) {
-                data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
-        data_set_status(d, "read-only; waiting for a primary");
-        return DATA_STEP_DONE;
-}
-
-/* Starts the server as a replica. `has_primary` is true if another node has been chosen as the primary.
- *
- * After a crash, the start is deferred until a primary is chosen, because that choice decides what happens to
+/* After a crash, the start is deferred until a primary is chosen, because that choice decides what happens to
  * transactions that are in the binary log but not yet committed in the tables. Crash recovery rolls them back
  * if another node is the primary, and keeps them if this node is.
  *
  * On a former primary, the rollback can include transactions that a replica had acknowledged. Such a server
  * therefore starts only after the new primary has applied them, and its data counts as invalid until it has
  * caught up. */
-static enum data_step_result start_as_replica(struct data_context *d, bool has_primary)
+enum data_step_result maria_start_replica_server(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
+        bool has_primary = data_should_replicate_from_peer(d);
         char why[DATA_TEXT_SIZE];
 
         if (has_primary && m->damaged && m->failed_starts >= FAILED_STARTS_BEFORE_CLONE) {
@@ -406,85 +380,13 @@ static enum data_step_result start_as_replica(struct data_context *d, bool has_p
         if (maria_was_primary(d) && !maria_has_start_failed(d)) {
                 if (!m->peer[d->desired.owner].is_primary)
                         return maria_wait_for_promotion(d);
-                if (!maria_preserve_diverged_binlog(d) || !maria_invalidate_data(d))
+                if (!maria_preserve_diverged_binlog(d) || !data_replacement_invalidate(d))
                         return DATA_STEP_FAILED;
         }
         return maria_start_server(d, false);
 }
 
-/* Takes a full copy if the data directory is empty or does not belong to this group. Such data has an
- * unrelated history, even if its GTIDs seem to match. The same holds after a run outside haven. */
-static enum data_step_result clone_if_needed(struct data_context *d, bool has_primary)
+enum data_step_result maria_follow(struct data_context *d)
 {
-        char why[DATA_TEXT_SIZE];
-        enum maria_datadir_state is = maria_classify_datadir(&d->settings, why);
-
-        if (maria_get_engine(d)->needs_clone)
-                return maria_clone_from_primary(d, NULL);
-        /* The job was started while this node was the primary, for example to send a copy of the data. */
-        if (data_job_is_running(d)) {
-                data_job_terminate(d);
-                return DATA_STEP_PENDING;
-        }
-        data_job_clear(d);
-        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE) {
-                data_set_status(d, "%s", why);
-                return DATA_STEP_FAILED;
-        }
-        if (maria_data_belongs_to_group(&d->settings) && is != MARIA_DATADIR_EMPTY) {
-                if (!has_primary || !maria_has_run_outside(&d->settings))
-                        return DATA_STEP_DONE;
-                return maria_get_engine(d)->peer[d->desired.owner].is_primary
-                               ? maria_clone_from_primary(d, "the server on this node has run outside haven")
-                               : maria_wait_for_promotion(d);
-        }
-        if (has_primary)
-                return maria_clone_from_primary(
-                        d, is == MARIA_DATADIR_HAS_DATA
-                                   ? "the data on this node is not a copy of this group's database"
-                                   : NULL);
-        if (is == MARIA_DATADIR_EMPTY) {
-                data_set_status(
-                        d,
-                        "this node has no data yet; waiting for a primary from which the data can be copied");
-                return DATA_STEP_PENDING;
-        }
-        return DATA_STEP_DONE;
-}
-
-enum data_step_result maria_step_as_replica(struct data_context *d)
-{
-        struct maria_engine *m = maria_get_engine(d);
-        bool has_primary = d->desired.owner != DATA_NO_NODE && d->desired.owner != d->settings.self;
-
-        if (m->state.in_other_namespace)
-                return DATA_STEP_FAILED;
-        if (m->state.pid > 0 && d->observed.role == DATA_ROLE_PRIMARY)
-                return m->state.responsive || m->state.managed ? maria_demote(d) : maria_stop_server(d);
-        enum data_step_result step = clone_if_needed(d, has_primary);
-        if (step != DATA_STEP_DONE)
-                return step == DATA_STEP_PENDING && !has_primary && m->state.pid <= 0 ? DATA_STEP_DONE : step;
-        if (m->state.pid <= 0)
-                return start_as_replica(d, has_primary);
-        if (!m->state.responsive)
-                return maria_wait_for_server(d);
-        if (!m->state.managed)
-                return maria_stop_server(d);
-        if (maria_kill_after_disk_full(d))
-                return DATA_STEP_PENDING;
-        /* The server has just been demoted, and haven-data still holds the global read lock. Keep that lock
-         * until another node is the primary, because clients may still reach this server. The lock must be
-         * released then, because it prevents setting up replication. */
-        if (m->lock_conn != NULL && !has_primary) {
-                m->unlock_started_at = 0;
-                return run_without_primary(d);
-        }
-        if (!maria_unlock_writes(d))
-                return DATA_STEP_PENDING;
-        if (data_pause_blocks_replication())
-                return DATA_STEP_DONE;
-        step = maria_prepare_server(d);
-        if (step != DATA_STEP_DONE)
-                return step;
-        return has_primary ? replicate_from_primary(d) : run_without_primary(d);
+        return data_should_replicate_from_peer(d) ? replicate_from_primary(d) : maria_run_without_primary(d);
 }

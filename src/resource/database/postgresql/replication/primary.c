@@ -94,16 +94,6 @@ static void await_promotion(struct data_context *d)
         }
 }
 
-static bool record_primary_epoch(struct data_context *d)
-{
-        int r = data_begin_primary_epoch(d);
-
-        if (r != 0)
-                data_set_status(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,
-                                DATA_MARKER_FILE, data_error_text(-r));
-        return r == 0;
-}
-
 static bool prepare_promotion(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -120,7 +110,7 @@ static bool prepare_promotion(struct data_context *d)
         /* The results of comparing this data with the previous primary no longer apply. */
         pg->redundant = pg->diverged = pg->needs_clone = pg->installing_copy = false;
         pg_archive_requeue_spooled(d);
-        return pg_unlogged_restore(d) && record_primary_epoch(d);
+        return pg_unlogged_restore(d) && data_role_enter_epoch(d);
 }
 
 /* Creates the flag file PG_MARKER_UNREPLICATED_DATA, which keeps haven from deleting the data, while there is
@@ -156,7 +146,7 @@ static void repeat_promotion_request(struct data_context *d)
         PQclear(repeated);
 }
 
-static enum data_step_result promote_server(struct data_context *d)
+enum data_step_result pg_promote(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
@@ -357,7 +347,7 @@ static uint64_t choose_sync_replicas(const struct data_context *d)
         return nodes;
 }
 
-enum data_step_result pg_step_as_primary(struct data_context *d)
+enum data_step_result pg_prepare_primary(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         enum data_step_result step;
@@ -389,15 +379,30 @@ enum data_step_result pg_step_as_primary(struct data_context *d)
                 pg->needs_restart = true;
                 return DATA_STEP_PENDING;
         }
-        if (pg->state.in_recovery)
-                return promote_server(d);
-        pg->checkpoint_started_at = 0;
-        uint64_t nodes = choose_sync_replicas(d);
-        bool in_force = pg_set_sync_replicas(d, nodes);
-        if (in_force && epoch_compare(d->desired.epoch, d->persistent.led) > 0 && !record_primary_epoch(d))
-                return DATA_STEP_FAILED;
+        return DATA_STEP_NEXT;
+}
+
+static void maintain_primary(struct data_context *d, uint64_t nodes)
+{
         run_post_promotion_tasks(d);
         update_unreplicated_data_flag(d, nodes);
         set_primary_status(d, nodes);
-        return in_force ? DATA_STEP_DONE : DATA_STEP_PENDING;
+}
+
+enum data_step_result pg_update_sync_set(struct data_context *d)
+{
+        struct pg_engine *pg = pg_get_engine(d);
+
+        pg->checkpoint_started_at = 0;
+        pg->chosen_sync_nodes = choose_sync_replicas(d);
+        if (pg_set_sync_replicas(d, pg->chosen_sync_nodes))
+                return DATA_STEP_NEXT;
+        maintain_primary(d, pg->chosen_sync_nodes);
+        return DATA_STEP_PENDING;
+}
+
+enum data_step_result pg_serve(struct data_context *d)
+{
+        maintain_primary(d, pg_get_engine(d)->chosen_sync_nodes);
+        return DATA_STEP_DONE;
 }

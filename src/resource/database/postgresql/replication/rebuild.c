@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/replace_data.h"
 
 #include <ftw.h>
 #include <glob.h>
@@ -23,11 +24,6 @@ static struct {
         dev_t device; /* The device for which add_file_size() sums `bytes`. */
         uint64_t bytes;
 } rebuild_state;
-
-static const char *primary_name(const struct data_context *d)
-{
-        return d->settings.node[d->desired.owner].name;
-}
 
 bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
 {
@@ -52,7 +48,8 @@ bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
         pg->diverged = false;
         pg->space_shortage_count = 0;
         rebuild_state = (typeof(rebuild_state)){.accept_loss = accept_loss};
-        data_log_event(d, "rebuilding this replica with a new copy of the data from %s", primary_name(d));
+        data_log_event(d, "rebuilding this replica with a new copy of the data from %s",
+                       data_primary_name(d));
         return true;
 }
 
@@ -147,12 +144,8 @@ static enum data_step_result prepare_data_deletion(struct data_context *d)
         pg->replacing = true;
         pg->position = 0;
         pg_save_engine_state(d);
-        int r = data_invalidate_replica(d);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
+        if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
-        }
         /* Without standby.signal, the remaining files would look like the data of a primary that ran outside
          * haven's control, and haven would keep them. */
         (void)pg_create_standby_signal(d);
@@ -172,14 +165,7 @@ enum data_step_result pg_rebuild_prepare(struct data_context *d)
         if (pg->space_shortage_count == 0 || rebuild_state.deleted || data_job_is_running(d) ||
             d->desired.alone)
                 return DATA_STEP_DONE;
-        /* Delete nothing until the cluster has removed this node from the synchronous set. The removal shows
-         * that the primary works, and that no failover depends on this data. */
-        if ((d->desired.set >> d->settings.self & 1) != 0) {
-                data_set_status(d, "waiting until %s no longer counts this replica as synchronous",
-                                primary_name(d));
-                return DATA_STEP_PENDING;
-        }
-        if (data_keep_is_undecided(d))
+        if (data_replacement_awaits_removal(d) || data_keep_is_undecided(d))
                 return DATA_STEP_PENDING;
         if (!deletion_frees_enough_space(d))
                 return DATA_STEP_DONE;
@@ -188,7 +174,7 @@ enum data_step_result pg_rebuild_prepare(struct data_context *d)
                                 "the disk has no room for a second copy, and the old data might contain "
                                 "changes that %s lacks; free at least %llu MB. To delete the old data "
                                 "instead, repeat the command with --accept-loss",
-                                primary_name(d),
+                                data_primary_name(d),
                                 (unsigned long long)pg->space_shortage[0].bytes / 1000000 + 1);
                 return DATA_STEP_FAILED;
         }

@@ -97,7 +97,7 @@ static bool set_replication_source(struct data_context *d, bool no_primary)
         return false;
 }
 
-static enum data_step_result maintain_running_replica(struct data_context *d, bool no_primary)
+enum data_step_result pg_follow(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char text[DATA_TEXT_SIZE];
@@ -105,7 +105,7 @@ static enum data_step_result maintain_running_replica(struct data_context *d, bo
         pg_update_apply_delay(d);
         if (!set_replication_source(d, !pg_may_replicate(d)))
                 return DATA_STEP_PENDING;
-        if (no_primary) {
+        if (!pg_has_primary(d)) {
                 pg_set_status_with_warnings(d, "running read-only; waiting for a primary");
                 return DATA_STEP_DONE;
         }
@@ -196,14 +196,13 @@ static bool clone_if_rewind_unusable(struct data_context *d)
         return true;
 }
 
-enum data_step_result pg_step_as_replica(struct data_context *d)
+enum data_step_result pg_demote(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         bool no_primary = !pg_has_primary(d);
-        enum data_step_result step;
 
         if (data_job_is_running(d) && strcmp(d->job.name, "copy") == 0 &&
-            d->desired.owner != pg->copied_from) {
+            d->desired.owner != d->replacement.source) {
                 pg_clone_cancel(d);
                 return DATA_STEP_PENDING;
         }
@@ -230,11 +229,17 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
          * about to be replaced by a copy, leave it running until the copy is complete. */
         if (pg->state.responsive && (!pg->state.in_recovery || !pg->state.managed) && !copies)
                 pg->needs_restart = true;
-        if (pg->needs_restart) {
-                step = pg_stop_server(d);
-                pg->needs_restart = step != DATA_STEP_DONE;
-                return DATA_STEP_PENDING;
-        }
+        if (!pg->needs_restart)
+                return DATA_STEP_NEXT;
+        pg->needs_restart = pg_stop_server(d) != DATA_STEP_DONE;
+        return DATA_STEP_PENDING;
+}
+
+enum data_step_result pg_resynchronize(struct data_context *d)
+{
+        const struct pg_engine *pg = pg_get_engine(d);
+        bool no_primary = !pg_has_primary(d);
+
         if (pg_report_unusable_data_dir(d))
                 return DATA_STEP_FAILED;
         if (no_primary && (d->empty || pg->replacing) && pg_clone_cancel(d)) {
@@ -250,16 +255,20 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
                 data_set_status(d, "the restored data has not been adopted; waiting for a primary");
                 return DATA_STEP_DONE;
         }
-        step = resync_if_needed(d, no_primary);
-        if (step != DATA_STEP_DONE)
-                return step;
-        step = pg_start_standby(d);
+        enum data_step_result step = resync_if_needed(d, no_primary);
+        return step == DATA_STEP_DONE ? DATA_STEP_NEXT : step;
+}
+
+enum data_step_result pg_prepare_replica(struct data_context *d)
+{
+        enum data_step_result step = pg_start_standby(d);
+
         pg_history_update_check_state(d);
-        if (step == DATA_STEP_FAILED && pg->starts_failed > 0 && !no_primary &&
+        if (step == DATA_STEP_FAILED && pg_get_engine(d)->starts_failed > 0 && pg_has_primary(d) &&
             (clone_if_rewind_unusable(d) || pg_repair_timeline_history(d)))
                 return DATA_STEP_PENDING;
         if (step != DATA_STEP_DONE)
                 return step;
         revalidate_after_rewind(d);
-        return maintain_running_replica(d, no_primary);
+        return DATA_STEP_NEXT;
 }

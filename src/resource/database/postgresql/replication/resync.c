@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/replace_data.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -22,8 +23,6 @@
 #define DISCARDED_SUFFIX         "haven-discarded"
 #define LEFTOVER_DIRECTORIES_MAX 32 /* Maximum number of paths for one run of rm. */
 
-static struct epoch copied_choice; /* d->desired.choice when the last copy began. */
-
 static bool is_directory_empty(const char *path)
 {
         DIR *folder = opendir(path);
@@ -36,11 +35,6 @@ static bool is_directory_empty(const char *path)
                 entries++;
         closedir(folder);
         return entries < 3; /* Only "." and "..". */
-}
-
-static const char *primary_name(const struct data_context *d)
-{
-        return d->settings.node[d->desired.owner].name;
 }
 
 /* Extracts the last error message, such as "pg_rewind: error: ...", from the job's output. */
@@ -119,9 +113,8 @@ static enum data_step_result run_basebackup(struct data_context *d, struct pg_cl
         pg_build_primary_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-copy");
         pg_slot_name(d, d->settings.self, slot, sizeof(slot));
-        pg_get_engine(d)->copied_from = d->desired.owner;
-        copied_choice = d->desired.choice;
-        data_set_status(d, "copying the data from %s", primary_name(d));
+        data_replacement_begin(d);
+        data_set_status(d, "copying the data from %s", data_primary_name(d));
         enum data_step_result step = start_job(d, "copy", argv);
         free(argv);
         return step;
@@ -166,7 +159,7 @@ static void report_progress(struct data_context *d)
         while (start != NULL && start > d->job.output_tail && start[-1] >= '0' && start[-1] <= '9')
                 start--;
         if (start != percent)
-                data_set_status(d, "copying the data from %s: %.*s%%", primary_name(d),
+                data_set_status(d, "copying the data from %s: %.*s%%", data_primary_name(d),
                                 (int)(percent - start), start);
 }
 
@@ -241,10 +234,10 @@ static const char *reason_to_keep_old_data(const struct data_context *d)
 static enum data_step_result install_new_data(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        const char *from = d->settings.node[pg->copied_from].name, *reason = reason_to_keep_old_data(d);
+        const char *from = d->settings.node[d->replacement.source].name, *reason = reason_to_keep_old_data(d);
         char data[PG_PATH_SIZE], made[PG_PATH_SIZE], old[PG_PATH_SIZE];
         bool had = !is_directory_empty(d->settings.data),
-             keeps = had && !pg_primary_has_all_data(d, pg->copied_from),
+             keeps = had && !pg_primary_has_all_data(d, d->replacement.source),
              saves = had && !keeps && !pg->replacing;
         enum data_step_result step =
                 pg_layout_move_into_place(d) ? pg_archive_move_spool_out_of_datadir(d) : DATA_STEP_FAILED;
@@ -253,18 +246,14 @@ static enum data_step_result install_new_data(struct data_context *d)
                 return step;
         if (saves && !pg_save_config_and_wal(d, pg->divergence_lsn))
                 return DATA_STEP_FAILED;
-        int r = data_invalidate_replica(d);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
+        if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
-        }
         pg_copy_symlinks_to_clone(d);
         if (!pg_layout_move_aside(d, keeps))
                 return DATA_STEP_FAILED;
         pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
         pg_resolve_data_path(d, keeps ? PG_OLD_DIR_SUFFIX : DISCARDED_SUFFIX, old);
-        r = rotate_old_directory(old);
+        int r = rotate_old_directory(old);
         if (r == 0)
                 r = swap_data_directories(pg_resolve_data_path(d, NULL, data), made, old);
         if (r != 0) {
@@ -274,7 +263,7 @@ static enum data_step_result install_new_data(struct data_context *d)
                 return DATA_STEP_FAILED;
         }
         remove_markers_copied_from_primary(d);
-        data_keep_release(d, copied_choice);
+        data_replacement_finish(d);
         if (keeps)
                 data_log_event(
                         d, "copied the data from %s; the previous data directory is kept as %s, because %s",
@@ -307,7 +296,8 @@ static enum data_step_result handle_clone_failure(struct data_context *d)
         extract_job_error(d, why, sizeof(why));
         data_job_clear(d);
         enum data_step_result step = remove_leftover_directories(d, "cleanup");
-        data_set_status(d, "cannot copy the data from %s: pg_basebackup failed: %s", primary_name(d), why);
+        data_set_status(d, "cannot copy the data from %s: pg_basebackup failed: %s", data_primary_name(d),
+                        why);
         return step == DATA_STEP_PENDING ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
@@ -383,13 +373,9 @@ static enum data_step_result start_rewind(struct data_context *d)
         pg->verified_before_rewind = pg->data_verified;
         pg->position = 0;
         pg_save_engine_state(d);
-        int r = data_invalidate_replica(d);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
+        if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
-        }
-        data_set_status(d, "running pg_rewind to resynchronize with the primary %s", primary_name(d));
+        data_set_status(d, "running pg_rewind to resynchronize with the primary %s", data_primary_name(d));
         return start_job(d, "rewind", argv);
 }
 
