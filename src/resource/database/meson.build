@@ -41,9 +41,11 @@ if pq.found()
   }}
 endif
 if mariadb.found()
-  plugins += {'haven-data-mariadb': {
-    'sources': files('mariadb/accounts.c', 'mariadb/crash_detection.c', 'mariadb/data_directory.c', 'mariadb/directory.c',
-                     'mariadb/disk_full.c', 'mariadb/exit_reason.c', 'mariadb/inspect.c', 'mariadb/mariadb.c', 'mariadb/operations.c',
+  # The MySQL engine links the parts of this library that it shares with MariaDB (mariadb/flavor.h).
+  maria_dependencies = [child_blocking, data_ipc, sodium, mariadb.as_system()]
+  maria_lib = static_library('maria', files('mariadb/accounts.c',
+                     'mariadb/crash_detection.c', 'mariadb/data_directory.c', 'mariadb/directory.c',
+                     'mariadb/disk_full.c', 'mariadb/exit_reason.c', 'mariadb/inspect.c',  'mariadb/operations.c',
                      'mariadb/password_hash.c', 'mariadb/post_start.c', 'mariadb/saved_state.c', 'mariadb/scheduled_events.c',
                      'mariadb/server.c', 'mariadb/sessions.c', 'mariadb/sql.c', 'mariadb/table_scan.c', 'mariadb/clone/clone.c',
                      'mariadb/clone/preserve_data.c', 'mariadb/config/command_line.c', 'mariadb/config/compatibility.c',
@@ -51,8 +53,13 @@ if mariadb.found()
                      'mariadb/replication/binlog.c', 'mariadb/replication/gtid.c', 'mariadb/replication/peer.c',
                      'mariadb/replication/primary.c', 'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c',
                      'mariadb/replication/strict_mode.c', 'mariadb/replication/history.c', 'mariadb/replication/fetch.c',
-                     'mariadb/outside_run.c', 'mariadb/roles.c', 'mariadb/upgrade.c'),
-    'dependencies': [child_blocking, data_ipc, sodium, mariadb.as_system()],
+                     'mariadb/outside_run.c', 'mariadb/roles.c', 'mariadb/clone/replace.c', 'mariadb/replication/peer_queries.c',
+                     'mariadb/replication/semisync.c', 'mariadb/upgrade.c'),
+                     dependencies: maria_dependencies)
+  maria = declare_dependency(link_with: maria_lib, dependencies: maria_dependencies)
+  plugins += {'haven-data-mariadb': {
+    'sources': files('mariadb/mariadb.c'),
+    'dependencies': maria,
   }}
   # Clones the data to a node that has none.
   helpers += {'haven-data-copy': {

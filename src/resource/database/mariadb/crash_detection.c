@@ -96,7 +96,7 @@ static bool may_have_crashed(const struct data_settings *s)
                access(maria_private_path(s, STOPPED_MARKER, path), F_OK) == -1;
 }
 
-void maria_read_on_disk_state(struct data_context *d)
+void maria_read_binlog_end(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct binlog_end_state end = {0};
@@ -109,7 +109,13 @@ void maria_read_on_disk_state(struct data_context *d)
                 end.unclean = r != -ENOENT || may_have_crashed(&d->settings);
         m->on_disk_known = r == 0;
         m->on_disk_position = end.position;
-        m->unclean_shutdown = end.unclean || find_previous_boot_markers(&d->settings, false);
+        m->unclean_shutdown = end.unclean;
+}
+
+void maria_read_on_disk_state(struct data_context *d)
+{
+        maria_flavor.read_on_disk_state(d);
+        maria_get_engine(d)->unclean_shutdown |= find_previous_boot_markers(&d->settings, false);
 }
 
 /* Flushes the file system to disk and records a clean shutdown. The flush is needed because the server does
@@ -136,8 +142,8 @@ void maria_scan_nontransactional_tables(struct data_context *d, bool now)
 
         if (!now && begin < m->scan_next)
                 return;
-        int r = maria_find_nontransactional_tables(d->settings.data, &m->tables, m->table_names,
-                                                   sizeof(m->table_names));
+        int r = maria_flavor.find_nontransactional_tables(d->settings.data, &m->tables, m->table_names,
+                                                          sizeof(m->table_names));
         /* A permission error does not make the result incomplete. The server runs as the same user, so it
          * cannot use those files either. */
         m->tables_unknown = r != 0 && r != -EACCES;
@@ -174,7 +180,7 @@ bool maria_has_crashed_tables(const struct data_settings *s)
         return access(maria_private_path(s, CRASHED_MARKER, path), F_OK) == 0 || errno != ENOENT;
 }
 
-static void remove_recovery_markers(const struct data_settings *s)
+void maria_remove_recovery_markers(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
 
@@ -191,7 +197,7 @@ void maria_clear_crash_markers(const struct data_settings *s)
 
         unlink(maria_private_path(s, MARIA_LAST_RUN_FILE, path));
         unlink(maria_private_path(s, MARIA_HISTORY_FILE, path));
-        remove_recovery_markers(s);
+        maria_remove_recovery_markers(s);
 }
 
 int maria_mark_outside_run(const struct data_settings *s)
@@ -232,7 +238,7 @@ bool maria_update_recovery_id(struct data_context *d)
                     id) ||
             !maria_accounts_create(d))
                 return false;
-        remove_recovery_markers(&d->settings);
+        maria_remove_recovery_markers(&d->settings);
         if (!crashed)
                 return true;
         data_log_event(

@@ -49,10 +49,17 @@ static bool has_tables(const char *directory, const char *name)
         return any;
 }
 
+bool maria_is_database_entry(const char *name)
+{
+        static const char *const others[] = {".", "..", MARIA_PRIVATE_DIR, "lost+found", NULL};
+
+        return !is_one_of(name, others) &&
+               (maria_flavor.is_node_file == NULL || !maria_flavor.is_node_file(name));
+}
+
 enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                                                 char why[static DATA_TEXT_SIZE])
 {
-        static const char *const passed_over[] = {".", "..", MARIA_PRIVATE_DIR, "lost+found", NULL};
         static const char *const system_databases[] = {"mysql", "performance_schema", "sys", NULL};
         bool any = false, system = false, databases = false;
         char foreign_file[256] = "";
@@ -71,7 +78,7 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                 return MARIA_DATADIR_UNREADABLE;
         }
         for (struct dirent *e; (e = readdir(dir)) != NULL;) {
-                if (is_one_of(e->d_name, passed_over))
+                if (!maria_is_database_entry(e->d_name))
                         continue;
                 any = true;
                 if (strcmp(e->d_name, "mysql") == 0)
@@ -90,8 +97,8 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                 return databases ? MARIA_DATADIR_HAS_DATA : MARIA_DATADIR_NO_USER_DATA;
         text_format(
                 why, DATA_TEXT_SIZE,
-                "%s is not a MariaDB data directory and is not empty (it contains %s); empty it or correct the setting 'data'",
-                s->data, text_sanitize(foreign_file));
+                "%s is not a %s data directory and is not empty (it contains %s); empty it or correct the setting 'data'",
+                s->data, maria_flavor.name, text_sanitize(foreign_file));
         return MARIA_DATADIR_NOT_DATABASE;
 }
 
@@ -139,7 +146,7 @@ char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_
         const char *slash = strrchr(s->memory, '/');
 
         /* MariaDB treats a colon as a separator between directories. */
-        if (slash == NULL || strchr(s->memory, ':') != NULL)
+        if (!maria_flavor.needs_own_tmpdir || slash == NULL || strchr(s->memory, ':') != NULL)
                 return NULL;
         text_format(text, MARIA_TMPDIR_SIZE, "%s%.*s/tmp", name, (int)(slash - s->memory), s->memory);
         return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : NULL;
@@ -157,38 +164,43 @@ static int prepare_staging_directory(const struct data_settings *s, char path[st
         return r == 0 && mkdir(path, 0700) == -1 && errno != EEXIST ? -errno : r;
 }
 
-/* Starts mariadb-install-db. Without --force, the program looks up the host name in DNS, and blocks if the
+/* Without --force, mariadb-install-db looks up the host name in DNS, and blocks if the
  * name server is unreachable. */
-static enum data_step_result start_install_db(struct data_context *d)
+bool maria_start_creation(struct data_context *d, const char *directory)
 {
         static const char *const names[] = {"mariadb-install-db", "mysql_install_db", NULL};
         const struct maria_engine *m = maria_get_engine(d);
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE], file[DATA_PATH_SIZE + 32],
-                new[DATA_PATH_SIZE + 32], data[DATA_PATH_SIZE + 64], user[64];
+                data[DATA_PATH_SIZE + 64], user[64];
         char *argv[] = {program, file, data, (char *)"--skip-test-db", user, (char *)"--force", NULL};
         char tmpdir[MARIA_TMPDIR_SIZE];
 
         if (!maria_find_program(&d->settings, names, program, why)) {
                 data_set_status(d, "%s", why);
-                return DATA_STEP_FAILED;
-        }
-        int r = prepare_staging_directory(&d->settings, new);
-        if (r != 0) {
-                data_set_status(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
-                return DATA_STEP_FAILED;
+                return false;
         }
         if (m->config.file[0] != '\0')
                 text_format(file, sizeof(file), "--defaults-file=%s", m->config.file);
         else
                 text_copy(file, sizeof(file), "--no-defaults");
-        text_format(data, sizeof(data), "--datadir=%s", new);
+        text_format(data, sizeof(data), "--datadir=%s", directory);
         text_format(user, sizeof(user), "--auth-root-socket-user=%s", d->settings.user);
         char *environment[] = {maria_create_tmpdir(&d->settings, tmpdir), NULL};
-        r = data_job_start(d, "create", argv, environment);
-        if (r != 0) {
+        int r = data_job_start(d, "create", argv, environment);
+        if (r != 0)
                 data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
+        return r == 0;
+}
+
+static enum data_step_result start_creation(struct data_context *d)
+{
+        char new[DATA_PATH_SIZE + 32];
+        int r = prepare_staging_directory(&d->settings, new);
+
+        if (r != 0)
+                data_set_status(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
+        if (r != 0 || !maria_flavor.start_creation(d, new))
                 return DATA_STEP_FAILED;
-        }
         data_set_status(d, "creating an empty database");
         return DATA_STEP_PENDING;
 }
@@ -199,7 +211,7 @@ enum data_step_result maria_create_database(struct data_context *d)
                 return DATA_STEP_PENDING;
         if (!data_job_has_exited(d, "create")) {
                 data_job_clear(d);
-                return start_install_db(d);
+                return start_creation(d);
         }
         bool made = d->job.status == 0;
         if (!made)

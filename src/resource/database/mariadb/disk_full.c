@@ -15,8 +15,7 @@ void maria_count_disk_full_threads(struct data_context *d)
         m->disk_was_full = m->disk_was_full || d->previous.full;
         if (!m->disk_was_full)
                 return;
-        MYSQL_RES *result = maria_query(m, "select count(*) from information_schema.processlist"
-                                           " where state = 'Waiting for someone to free space'");
+        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.disk_full_sql);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         bool has_space = !data_disk_is_nearly_full(d->settings.data, NULL, false);
         if (row != NULL && row[0] != NULL) {

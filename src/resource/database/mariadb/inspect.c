@@ -29,9 +29,7 @@
  * that another replica can try. */
 #define SYNC_JOIN_BACKOFF_MS 15000
 
-/* Returns the process that holds the server's exclusive lock on its data files, or 0. Sets *ret_hidden if
- * that process is in another PID namespace. */
-static pid_t find_data_lock_holder(const char *data, bool *ret_hidden)
+pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
 {
         static const char *const files[] = {"ibdata1", "aria_log_control"};
         char path[DATA_PATH_SIZE + 32];
@@ -70,14 +68,7 @@ static bool process_has_argument(pid_t pid, const char *argument)
         return false;
 }
 
-static uint8_t node_of_account(const struct data_settings *s, const char *user, const char *kind)
-{
-        size_t n = strlen(kind);
-
-        return strncmp(user, kind, n) == 0 ? data_node_find(s, user + n) : DATA_NO_NODE;
-}
-
-static bool query_server_variables(struct data_context *d)
+bool maria_query_variables(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct maria_server_state *now = &m->state;
@@ -119,10 +110,11 @@ static bool query_server_variables(struct data_context *d)
 static bool query_semisync_status(struct maria_engine *m)
 {
         struct maria_server_state *now = &m->state;
-        MYSQL_RES *result = maria_query(m, "show global status like 'Rpl_semi_sync_master_%%'");
+        MYSQL_RES *result =
+                maria_query(m, "show global status like 'Rpl_semi_sync_%s_%%'", maria_flavor.source);
 
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
-                const char *name = row[0] + strlen("Rpl_semi_sync_master_");
+                const char *name = row[0] + strlen("Rpl_semi_sync__") + strlen(maria_flavor.source);
                 uint64_t value = strtoull(row[1], NULL, 10);
 
                 if (strcmp(name, "status") == 0) {
@@ -152,25 +144,13 @@ static void record_connection_id(struct maria_peer *p, uint64_t id)
         p->connected_at = data_now_ms();
 }
 
-/* A transaction that has changed this many rows needs about a second or more to roll back. */
-#define LONG_WRITE_ROWS 100000
-
 /* Queries the primary about its replicas: which nodes may acknowledge commits (their account
  * haven:confirm:NODE is unlocked), which are connected with which account, and which request a full copy of
  * the data. The same query finds long writes and replication from an outside source. */
 static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *result = maria_query(
-                m,
-                "select 'open', user, 0 from mysql.global_priv where user like "
-                "'" MARIA_SYNC_USER_PREFIX
-                "%%' and coalesce(json_value(priv, '$.account_locked'), '0') in ('0', 'false')"
-                " union all select case when command like 'Binlog%%' then 'runs' when command like 'Slave%%' then 'source' else 'write' end, user, id"
-                " from information_schema.processlist where command like 'Binlog Dump%%' or command in ('Slave_IO', 'Slave_SQL')"
-                " or (time > 1 and lower(state) in ('copy to tmp table', 'altering table', 'enabling keys', 'repair by sorting'))"
-                " union all select 'write', '', 0 from information_schema.innodb_trx where trx_rows_modified >= %d",
-                LONG_WRITE_ROWS);
+        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.replicas_sql);
         uint32_t dump_threads = 0;
         uint8_t node;
 
@@ -186,12 +166,13 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
                 if (!runs && strcmp(row[0], "open") != 0)
                         continue;
                 dump_threads += runs;
-                if ((node = node_of_account(&d->settings, row[1], MARIA_SYNC_USER_PREFIX)) != DATA_NO_NODE) {
+                if ((node = maria_node_of_account(&d->settings, row[1], MARIA_SYNC_USER_PREFIX)) !=
+                    DATA_NO_NODE) {
                         *(runs ? &m->state.semisync_nodes : &m->state.unlocked_nodes) |= UINT64_C(1) << node;
                         *ret_confirm_threads += runs;
                         if (runs)
                                 record_connection_id(&m->peer[node], strtoull(row[2], NULL, 10));
-                } else if ((node = node_of_account(&d->settings, row[1], MARIA_ASYNC_USER_PREFIX)) !=
+                } else if ((node = maria_node_of_account(&d->settings, row[1], MARIA_ASYNC_USER_PREFIX)) !=
                                    DATA_NO_NODE &&
                            runs) {
                         m->state.async_nodes |= UINT64_C(1) << node;
@@ -200,7 +181,7 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
         mysql_free_result(result);
         m->state.has_external_semisync =
                 m->state.semisync_clients > *ret_confirm_threads && dump_threads > *ret_confirm_threads;
-        for (node = 0; result != NULL && node < DATA_NODES_MAX; node++) {
+        for (node = 0; result != NULL && maria_flavor.serve_copies != NULL && node < DATA_NODES_MAX; node++) {
                 if (d->settings.node[node].name[0] == '\0' || node == d->settings.self)
                         continue;
                 MYSQL_RES *asks =
@@ -264,8 +245,9 @@ static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_sl
         s->delay = (uint32_t)atoi(maria_column_value(result, row, "SQL_Delay"));
 }
 
-static bool query_slave_status(struct maria_engine *m)
+bool maria_query_replication(struct data_context *d)
 {
+        struct maria_engine *m = maria_get_engine(d);
         MYSQL_RES *result = maria_query(m, "show slave status");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
@@ -288,17 +270,33 @@ static uint64_t get_sync_replica_mask(const struct maria_server_state *now, uint
                        : 0;
 }
 
+bool maria_record_sync_start(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        bool known = row != NULL && row[0] != NULL && gtid_set_parse(row[0], &m->sync_start_position);
+
+        mysql_free_result(result);
+        return known;
+}
+
+bool maria_has_reached_sync_start(const struct data_context *d, uint8_t node)
+{
+        const struct maria_engine *m = d->engine_state;
+
+        return gtid_set_includes(&m->peer[node].received, &m->sync_start_position);
+}
+
 /* Records the primary's position at the time it began to wait for the replica in `waits`. A replica that has
  * received everything up to that position has every acknowledged commit. The position is read here, after the
  * wait was seen to be in effect, so that every later commit is certain to wait for the replica. */
-static void record_sync_start_position(struct maria_engine *m, uint64_t waits)
+static void record_sync_start_position(struct data_context *d, uint64_t waits)
 {
-        MYSQL_RES *result = waits == 0 ? NULL : maria_query(m, "select @@global.gtid_binlog_pos");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        struct maria_engine *m = maria_get_engine(d);
 
-        if (waits == 0 || (row != NULL && row[0] != NULL && gtid_set_parse(row[0], &m->sync_start_position)))
+        if (waits == 0 || maria_flavor.record_sync_start(d))
                 m->sync_nodes = waits;
-        mysql_free_result(result);
         m->unacked_commits = m->state.unacked_commits;
 }
 
@@ -335,12 +333,12 @@ static void report_replica_state(struct data_context *d, uint8_t node)
         d->observed.reported_replicas |= bit;
         if (!connected)
                 return;
-        d->observed.replica[node].stream = heard && gtid_set_includes(&p->received, &m->sync_start_position)
+        d->observed.replica[node].stream = heard && maria_flavor.has_reached_sync_start(d, node)
                                                    ? DATA_STREAM_STREAMING
                                                    : DATA_STREAM_CATCHING_UP;
         d->observed.replica[node].behind_seconds = p->behind_seconds;
         if ((m->sync_nodes & m->state.semisync_nodes & bit) != 0 && heard && p->is_receiving &&
-            gtid_set_includes(&p->received, &m->sync_start_position))
+            maria_flavor.has_reached_sync_start(d, node))
                 d->observed.complete |= bit;
         /* A synchronous replica that may lack an acknowledged transaction is reported as unresponsive. The
          * cluster then removes it from the synchronous set, unless it catches up in time. */
@@ -359,7 +357,7 @@ static void report_primary_state(struct data_context *d, uint32_t confirm_thread
         uint64_t waits = get_sync_replica_mask(&m->state, confirm_threads);
         bool bypassed = m->state.unacked_commits > m->unacked_commits && waits != 0 && waits == m->sync_nodes;
 
-        if (bypassed && !m->killed_commits)
+        if (bypassed && maria_flavor.kill_completes_commit && !m->killed_commits)
                 data_log_event(
                         d,
                         "a KILL statement caused %llu commits to complete without the replica's acknowledgment; a failover could lose these commits until the replica has received them",
@@ -369,7 +367,7 @@ static void report_primary_state(struct data_context *d, uint32_t confirm_thread
         m->sync_nodes &= ~(d->desired.may_join & ~m->joining);
         m->joining = d->desired.may_join;
         if (waits != m->sync_nodes || waits == 0 || bypassed)
-                record_sync_start_position(m, waits);
+                record_sync_start_position(d, waits);
         m->unacked_commits = m->state.unacked_commits;
         if (m->state.waiting_commits == 0 || m->state.acked_commits != m->acked_commits)
                 m->last_ack_at = data_now_ms();
@@ -412,7 +410,7 @@ static bool query_server_state(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         uint32_t confirm_threads = 0;
 
-        if (!maria_connect(d) || !query_server_variables(d) || !query_semisync_status(m))
+        if (!maria_connect(d) || !maria_flavor.query_variables(d) || !query_semisync_status(m))
                 return false;
         if (!m->state.managed)
                 return true;
@@ -425,7 +423,7 @@ static bool query_server_state(struct data_context *d)
         if (m->state.semisync_enabled && d->has_desired && d->desired.goal != DATA_GOAL_PRIMARY)
                 m->state.is_primary = true;
         maria_count_disk_full_threads(d);
-        if (m->state.is_primary ? !query_replicas(d, &confirm_threads) : !query_slave_status(m))
+        if (m->state.is_primary ? !query_replicas(d, &confirm_threads) : !maria_flavor.query_replication(d))
                 return false;
         if (m->state.is_primary)
                 report_primary_state(d, confirm_threads);
@@ -517,7 +515,7 @@ void maria_inspect(struct data_context *d)
         uint64_t peers = 0;
 
         m->state = (struct maria_server_state){0};
-        m->state.pid = find_data_lock_holder(d->settings.data, &m->state.in_other_namespace);
+        m->state.pid = maria_find_data_lock_holder(d->settings.data, &m->state.in_other_namespace);
         /* The server may not have taken its file locks yet, or may have released them already. */
         if (m->state.pid <= 0 && !m->state.in_other_namespace)
                 m->state.pid = d->server.pid != 0 ? d->server.pid : find_lingering_server(d);

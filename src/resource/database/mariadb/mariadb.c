@@ -1,9 +1,13 @@
 /* Entry points of haven-data's engine for MariaDB 10.5 and later. See engine.h and mariadb.h. */
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/config/command_line.h"
 #include "resource/database/mariadb/config/compatibility.h"
+#include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/operations.h"
+#include "resource/database/mariadb/replication/strict_mode.h"
 #include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mariadb/sessions.h"
+#include "resource/database/mariadb/upgrade.h"
 
 #include "base/text.h"
 
@@ -12,6 +16,89 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#define SESSION_SQL                                                                                                   \
+        "set session autocommit = 1, sql_mode = '', slow_query_log = 0, max_statement_time = 0, sql_big_selects = 1," \
+        " sql_select_limit = 18446744073709551615, group_concat_max_len = 65536"
+
+static bool accept_installation(const struct data_settings *s, const char *server, const char *banner,
+                                unsigned version, char why[static DATA_TEXT_SIZE])
+{
+        static const char remedy[] =
+                "the mariadb section supports only MariaDB; run MySQL and Percona Server with the OCF agent heartbeat:mysql instead (see haven-agents(5))";
+        char path[DATA_PATH_SIZE + 16];
+
+        text_format(path, sizeof(path), "%s/mysql.ibd", s->data);
+        if (strstr(banner, "MariaDB") == NULL)
+                text_format(why, DATA_TEXT_SIZE, "%s is %s %u.%u.%u, but %s", server,
+                            strstr(banner, "Percona") != NULL ? "Percona Server" : "MySQL", version / 10000,
+                            version / 100 % 100, version % 100, remedy);
+        else if (access(path, F_OK) == 0)
+                text_format(why, DATA_TEXT_SIZE, "%s is a data directory of MySQL or Percona Server, but %s",
+                            s->data, remedy);
+        else
+                return true;
+        return false;
+}
+
+const struct maria_flavor maria_flavor = {
+        .name = "MariaDB",
+        .source = "master",
+        .replica = "slave",
+        .socket_authentication = "via unix_socket",
+        .user_name_max = MARIA_USER_SIZE - 1,
+        .session_sql = SESSION_SQL,
+        .local_session_sql = SESSION_SQL
+        ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0,"
+        " wait_timeout = 31536000, idle_transaction_timeout = 0, enforce_storage_engine = NULL, old_passwords = 0",
+        .probe_sql = "set statement lock_wait_timeout = 1, max_statement_time = 0, sql_big_selects = 1 "
+                     "for select 1 from mysql.gtid_slave_pos limit 1",
+        .disk_full_sql =
+                "select count(*) from information_schema.processlist where state = 'Waiting for someone to free space'",
+        .replicas_sql =
+                "select 'open', user, 0 from mysql.global_priv where user like "
+                "'" MARIA_SYNC_USER_PREFIX
+                "%' and coalesce(json_value(priv, '$.account_locked'), '0') in ('0', 'false')"
+                " union all select case when command like 'Binlog%' then 'runs' when command like 'Slave%' then 'source' else 'write' end, user, id"
+                " from information_schema.processlist where command like 'Binlog Dump%' or command in ('Slave_IO', 'Slave_SQL')"
+                " or (time > 1 and lower(state) in ('copy to tmp table', 'altering table', 'enabling keys', 'repair by sorting'))"
+                " union all select 'write', '', 0 from information_schema.innodb_trx where trx_rows_modified >= " MARIA_LONG_WRITE_ROWS,
+        .readiness_sql = "select case when @@global.tx_read_only then 'tx_read_only'"
+                         " when @@global.innodb_read_only then 'innodb_read_only'"
+                         " when @@global.innodb_force_recovery > 3 then 'innodb_force_recovery' else '' end,"
+                         " @@global.have_ssl = 'YES', @@global.port",
+        .settings_sql = MARIA_SETTINGS_SQL,
+        .binlog_filter_sql = "show master status",
+        .accept_installation = accept_installation,
+        .option_groups = (char *const[4]){"--mariadbd"},
+        .default_binlog = "haven-bin",
+        .bind_list_version = 101100,
+        .shutdown_file = "aria_log_control",
+        .needs_own_tmpdir = true,
+        .find_nontransactional_tables = maria_find_nontransactional_tables,
+        .build_validation_command = maria_build_validation_command,
+        .kill_completes_commit = true,
+        .build_command_line = maria_cmdline_build,
+        .start_creation = maria_start_creation,
+        .read_on_disk_state = maria_read_binlog_end,
+        .query_variables = maria_query_variables,
+        .query_replication = maria_query_replication,
+        .prepare_server = maria_prepare_server,
+        .upgrade_tables = maria_upgrade_tables,
+        .start_replica_server = maria_start_replica_server,
+        .block_writes = maria_block_writes,
+        .unlock_only_account = maria_accounts_allow_acks_only_from,
+        .record_sync_start = maria_record_sync_start,
+        .has_reached_sync_start = maria_has_reached_sync_start,
+        .break_strict_deadlock = maria_strict_break_deadlock,
+        .build_peer_query = maria_build_peer_query,
+        .handle_peer_result = maria_handle_peer_result,
+        .begin_copy = maria_begin_copy,
+        .continue_copy = maria_continue_copy,
+        .serve_copies = maria_serve_clone_requests,
+        .accept_restored_data = maria_accept_restored_data,
+};
 
 /* Derives a 32-character password from the replication secret that the nodes share, because MariaDB silently
  * truncates longer replication passwords. */

@@ -1,5 +1,5 @@
 /* Internal declarations of the MariaDB engine of haven-data. engine.h describes the interface that an engine
- * implements.
+  * implements. The MySQL engine uses much of this code too; flavor.h has the differences.
  *
  * With semi-synchronous replication, MariaDB waits for one acknowledgment, from whichever replica responds
  * first. haven must therefore ensure that only one replica can acknowledge commits. Each node has two
@@ -16,6 +16,7 @@
 #include "resource/database/mariadb/accounts.h"
 #include "resource/database/mariadb/config/option_files.h"
 #include "resource/database/mariadb/config/readiness.h"
+#include "resource/database/mariadb/flavor.h"
 #include "resource/database/mariadb/replication/gtid.h"
 #include "resource/database/mariadb/table_scan.h"
 #include "resource/database/role.h"
@@ -30,6 +31,7 @@
 #define MARIA_RELAY_LOG_NAME            "haven-relay" /* Base name of the relay log. */
 #define MARIA_HISTORY_FILE              "history"     /* In MARIA_PRIVATE_DIR; see replication/history.c. */
 #define MARIA_LAST_RUN_FILE             "last-run"    /* In MARIA_PRIVATE_DIR; see outside_run.c. */
+#define MARIA_USER_SIZE                 64
 #define MARIA_PATH_SIZE                 (DATA_PATH_SIZE + 300)
 
 /* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
@@ -42,10 +44,12 @@
         "ifnull((select table_comment from information_schema.tables"                                        \
         " where table_schema = 'mysql' and table_name = 'haven_recovery'), '')"
 
-/* Overrides the global variables that would change the results of haven's queries. Needs no privileges. */
-#define MARIA_SESSION_SETUP_SQL                                                                                       \
-        "set session autocommit = 1, sql_mode = '', slow_query_log = 0, max_statement_time = 0, sql_big_selects = 1," \
-        " sql_select_limit = 18446744073709551615, group_concat_max_len = 65536"
+/* A transaction that has changed this many rows needs about a second or more to roll back. */
+#define MARIA_LONG_WRITE_ROWS "100000"
+
+/* Intervals at which a replica asks the primary for its scheduled events and its settings. */
+#define MARIA_EVENTS_POLL_MS   5000
+#define MARIA_SETTINGS_POLL_MS 10000
 
 /* Error codes of a server that cannot use its replication state. */
 #define MARIA_ERROR_NO_MASTER_INFO 1201
@@ -153,9 +157,9 @@ struct maria_engine {
         char log_path[DATA_PATH_SIZE];    /* File that receives the output of a server that haven starts. */
         /* Path of the option file that maria_config_write_filtered() writes. */
         char options_path[DATA_PATH_SIZE];
-        char account[64];  /* Account used to query the servers of other nodes. */
-        char password[33]; /* Password of all of haven's accounts. */
-        MYSQL *sql;        /* Connection to the local server. */
+        char account[MARIA_USER_SIZE]; /* Account used to query the servers of other nodes. */
+        char password[33];             /* Password of all of haven's accounts. */
+        MYSQL *sql;                    /* Connection to the local server. */
         /* Spare connection to the local primary. Replaces `sql` if the server refuses a new connection. */
         MYSQL *spare_conn;
         uint64_t next_spare_check;
@@ -356,6 +360,9 @@ const char *maria_column_value(MYSQL_RES *result, MYSQL_ROW row, const char *nam
 
 /* Implements data_engine.inspect() (inspect.c). */
 void maria_inspect(struct data_context *d);
+/* Returns the process that holds a server's exclusive lock on the files in `data`, or 0. Sets *ret_hidden if
+ * that process is in another PID namespace. */
+pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden);
 /* Counts the server threads that are waiting for disk space (disk_full.c). */
 void maria_count_disk_full_threads(struct data_context *d);
 /* Kills the server if its threads are still sleeping because of a full disk although space is available
@@ -388,9 +395,7 @@ enum data_step_result maria_stop_server(struct data_context *d); /* Takes one st
 /* Kills the server with SIGKILL. Unlike a clean shutdown, this does not complete the commits that are waiting
  * for an acknowledgment; crash recovery decides later whether to keep them. */
 void maria_kill_server(struct data_context *d);
-/* Prepares a newly started server: creates the accounts and applies the remaining relay log (post_start.c).
- * Returns DATA_STEP_DONE when the server can replicate or be promoted. */
-enum data_step_result maria_prepare_server(struct data_context *d);
+bool maria_has_commits_awaiting_ack(struct maria_engine *m); /* Also returns true if that is unknown. */
 /* Takes one step toward making the primary read-only. Returns DATA_STEP_DONE when it is read-only and no
  * commit is waiting. The global read lock stays in place, to block clients that can bypass read_only, until
  * maria_unlock_writes() succeeds. */
@@ -431,7 +436,7 @@ void maria_end_idempotent_mode(struct maria_engine *m);
 enum data_step_result maria_apply_relay_log(struct data_context *d);
 
 /* Crash detection (crash_detection.c). */
-/* Reads the binary log and the crash markers of the stopped server. Stores its last position in
+/* Reads the files and the crash markers of the stopped server. Stores its last position in
  * `on_disk_position` and `on_disk_known`, and sets `unclean_shutdown` if the server crashed. */
 void maria_read_on_disk_state(struct data_context *d);
 /* Scans the data directory for non-transactional tables and updates `tables`. Scans are rate-limited; the
@@ -445,6 +450,8 @@ void maria_record_clean_stop(struct data_context *d);
 bool maria_has_crashed_tables(const struct data_settings *s);
 /* Removes everything that haven has recorded about data that has just been replaced. */
 void maria_clear_crash_markers(const struct data_settings *s);
+/* Forgets a crash, a restore and a run outside haven, once the replicas are certain to take a full copy. */
+void maria_remove_recovery_markers(const struct data_settings *s);
 /* Records that the data was restored from a backup. Returns 0 or a negative errno. */
 int maria_mark_restored(const struct data_settings *s);
 /* Records that a server outside haven has used the data (outside_run.h). Returns 0 or a negative errno. */
@@ -457,6 +464,8 @@ bool maria_update_recovery_id(struct data_context *d);
 
 /* Preservation of data that may exist on no other node (clone/preserve_data.c). Functions that can fail and
  * return bool set the status text on failure. */
+/* Builds an unused path by appending the current time to `prefix`, and also a counter if necessary. */
+const char *maria_make_unique_path(const char *prefix, char path[static MARIA_PATH_SIZE]);
 /* Saves the transactions that the primary does not have. Must be called before crash recovery truncates the
  * binary log. */
 bool maria_preserve_diverged_binlog(struct data_context *d);
@@ -482,6 +491,9 @@ bool maria_is_relay_file(const char *file);
 void maria_events_copy_status(struct data_context *d, MYSQL_RES *result);
 /* Enables MariaDB's scheduled events and its event scheduler after a promotion. */
 void maria_events_enable(struct data_context *d);
+/* The two parts of that. `event` has the database, the name and the definer. */
+void maria_event_enable(struct data_context *d, MYSQL_ROW event);
+void maria_events_start_scheduler(struct data_context *d);
 
 /* The phases of the roles (role.h) that start and stop the server, and data_engine.step_to_shutdown() (roles.c). */
 enum data_step_result maria_start_as_primary(struct data_context *d);
@@ -491,14 +503,25 @@ enum data_step_result maria_start_as_replica(struct data_context *d);
 enum data_step_result maria_step_to_shutdown(struct data_context *d);
 /* Stops receiving changes, because there is no primary. */
 enum data_step_result maria_run_without_primary(struct data_context *d);
-/* The other phases of the primary (replication/primary.c). */
-enum data_step_result maria_promote(struct data_context *d);
+/* The phases of a running primary (replication/semisync.c). */
 enum data_step_result maria_update_sync_set(struct data_context *d);
 enum data_step_result maria_serve(struct data_context *d);
-/* Starts the stopped server of a replica, unless it must wait for a primary or get new data
- * (replication/replica.c). */
-enum data_step_result maria_start_replica_server(struct data_context *d);
-enum data_step_result maria_follow(struct data_context *d);
+void maria_set_primary_status(struct data_context *d);
+/* Sets up semi-synchronous replication before a promotion, so that even the first write waits for the
+ * synchronous replica (replication rule K4). */
+bool maria_prepare_semisync(struct data_context *d);
+/* Enables semi-synchronous replication without a timeout. From then on, no commit completes without an
+ * acknowledgment, even if no replica is connected. */
+bool maria_enable_semisync(struct maria_engine *m);
+/* Lets commits complete without an acknowledgment, including those that are waiting. */
+bool maria_disable_semisync(struct maria_engine *m);
+/* Returns the name of the account of `node` that begins with `prefix`. A node name that is too long for the
+ * server ends in its hash. */
+const char *maria_account_name(const struct data_settings *s, const char *prefix, uint8_t node,
+                               char name[static MARIA_USER_SIZE]);
+uint8_t maria_node_of_account(const struct data_settings *s, const char *user, const char *prefix);
+
+uint16_t maria_node_port(const struct data_context *d, uint8_t node);
 /* Returns true if `node` is the configured replication source. */
 bool maria_replicates_from(const struct data_context *d, uint8_t node);
 /* Starts to replicate from `node`, which deletes the relay log. Replication must be stopped. Returns false and
@@ -525,6 +548,8 @@ enum maria_datadir_state {
  * MARIA_DATADIR_NOT_DATABASE and MARIA_DATADIR_UNREADABLE. */
 enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                                                 char why[static DATA_TEXT_SIZE]);
+/* Returns false for the entries of the data directory that stay when the data is replaced. */
+bool maria_is_database_entry(const char *name);
 /* Returns true if the data was copied from this group's primary, or if a server has used it as this group's
  * primary. */
 bool maria_data_belongs_to_group(const struct data_settings *s);
@@ -540,12 +565,15 @@ const char *maria_private_path(const struct data_settings *s, const char *name,
 char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR_SIZE]);
 /* Takes one step toward creating a new, empty database. */
 enum data_step_result maria_create_database(struct data_context *d);
-/* Full copies of the primary's data (clone/clone.c). */
+
+/* Full copies of the primary's data (clone/replace.c and clone/clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
  * MARIA_PRIVATE_DIR/before, or in MARIA_PRIVATE_DIR/found-TIME if it never belonged to this group. If the
  * disk cannot hold both, previous data that is `old_data_redundant` or covered by `may_discard_old_data` is
  * deleted instead. `why` is the reason to log, and may be NULL. */
 enum data_step_result maria_clone_from_primary(struct data_context *d, const char *why);
+/* Replaces the data with the complete copy in MARIA_PRIVATE_DIR/new, whose files must be on disk. */
+enum data_step_result maria_install_copy(struct data_context *d);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
 int maria_clone_resume_install(struct data_context *d);
@@ -563,5 +591,23 @@ void maria_clone_remove_metadata(const struct data_settings *s);
  * MariaDB 11.1 or later. Such a release did not find the end position of the copy, so the primary's earlier
  * transactions were applied twice. */
 bool maria_clone_may_have_duplicates(const struct data_settings *s);
-/* Sends a copy of the data to a replica that requests one. Called on the primary. */
+
+/* MariaDB's own phases (role.h), and its functions of struct maria_flavor. */
+enum data_step_result maria_promote(struct data_context *d);
+enum data_step_result maria_follow(struct data_context *d);
+bool maria_start_creation(struct data_context *d, const char *directory);
+void maria_read_binlog_end(struct data_context *d);
+bool maria_query_variables(struct data_context *d);
+bool maria_query_replication(struct data_context *d);
+enum data_step_result maria_prepare_server(struct data_context *d);
+enum data_step_result maria_start_replica_server(struct data_context *d);
+bool maria_block_writes(struct data_context *d);
+bool maria_record_sync_start(struct data_context *d);
+bool maria_has_reached_sync_start(const struct data_context *d, uint8_t node);
+void maria_build_peer_query(struct data_context *d, struct maria_peer *p, bool owner,
+                            char question[static MARIA_PEER_QUERY_SIZE]);
+void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQL_RES *result, bool owner);
+enum data_step_result maria_begin_copy(struct data_context *d);
+enum data_step_result maria_continue_copy(struct data_context *d);
 void maria_serve_clone_requests(struct data_context *d);
+bool maria_accept_restored_data(struct data_context *d);

@@ -47,7 +47,7 @@ static enum data_replay_state get_replay_state(struct data_context *d)
 /* Stops the SQL thread. If the statement times out, the server still completes it. */
 static enum data_step_result pause_replay(struct data_context *d)
 {
-        (void)maria_execute(maria_get_engine(d), "stop slave sql_thread");
+        (void)maria_execute(maria_get_engine(d), "stop %s sql_thread", maria_flavor.replica);
         return DATA_STEP_PENDING;
 }
 
@@ -56,7 +56,7 @@ static enum data_step_result pause_replay(struct data_context *d)
 static void resume_replay(struct data_context *d)
 {
         maria_get_engine(d)->state.slave.sql_running =
-                maria_execute(maria_get_engine(d), "start slave sql_thread");
+                maria_execute(maria_get_engine(d), "start %s sql_thread", maria_flavor.replica);
 }
 
 /* Checks whether the server can be restarted. No MariaDB option requires the nodes to restart in a particular
@@ -91,8 +91,8 @@ static bool rebuild_begin(struct data_context *d, bool accept_loss)
         if (m->config.external_data_option[0] != '\0') {
                 data_set_status(
                         d,
-                        "the MariaDB option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
-                        m->config.external_data_option, d->settings.data);
+                        "the %s option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
+                        maria_flavor.name, m->config.external_data_option, d->settings.data);
                 return false;
         }
         m->recent_clones = 0;
@@ -152,18 +152,22 @@ static bool rebuild_cancel(struct data_context *d)
         return true;
 }
 
-static bool is_unprepared_backup(const struct data_settings *s)
+bool maria_accept_restored_data(struct data_context *d)
 {
         static const char *const files[] = {"xtrabackup_checkpoints", "mariadb_backup_checkpoints"};
 
         for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
                 char path[MARIA_PATH_SIZE], text[1024] = "";
 
-                text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
-                if (file_read(path, text, sizeof(text) - 1) > 0 && strstr(text, "full-backuped") != NULL)
-                        return true;
+                text_format(path, sizeof(path), "%s/%s", d->settings.data, files[i]);
+                if (file_read(path, text, sizeof(text) - 1) > 0 && strstr(text, "full-backuped") != NULL) {
+                        data_set_status(
+                                d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
+                                d->settings.data);
+                        return false;
+                }
         }
-        return false;
+        return true;
 }
 
 static bool is_restored_data_usable(struct data_context *d)
@@ -180,11 +184,8 @@ static bool is_restored_data_usable(struct data_context *d)
         else if (access(path, R_OK | W_OK | X_OK) == -1)
                 data_set_status(d, "cannot use %s: %s; the restored files must belong to user %s", path,
                                 strerror(errno), s->user);
-        else if (is_unprepared_backup(s))
-                data_set_status(d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
-                                s->data);
         else
-                return true;
+                return maria_flavor.accept_restored_data(d);
         return false;
 }
 

@@ -3,7 +3,7 @@
  *
  *   open INODE TIME  The server is running or has crashed. Each start creates the file ibtmp1 anew, and a
  *                    clean shutdown deletes it.
- *   closed TIME      The server has shut down. Each clean shutdown writes the file aria_log_control.
+ *   closed TIME      The server has shut down. Each clean shutdown modifies maria_flavor.shutdown_file.
  *
  * haven deletes the fingerprint before it starts a server, and when it replaces the data. */
 #include "resource/database/mariadb/outside_run.h"
@@ -17,9 +17,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define FINGERPRINT_SIZE  80
-#define OPEN_PREFIX       "open "
-#define ARIA_CONTROL_FILE "aria_log_control"
+#define FINGERPRINT_SIZE 80
+#define OPEN_PREFIX      "open "
 
 static bool stat_data_file(const struct data_settings *s, const char *name, struct statx *ret_stat)
 {
@@ -43,7 +42,7 @@ static bool take_fingerprint(const struct data_settings *s, char text[static FIN
                             (unsigned long long)st.stx_ino, (long long)born.tv_sec, born.tv_nsec);
                 return true;
         }
-        if (!stat_data_file(s, ARIA_CONTROL_FILE, &st))
+        if (!stat_data_file(s, maria_flavor.shutdown_file, &st))
                 return false;
         text_format(text, FINGERPRINT_SIZE, "closed %lld.%09u\n", (long long)st.stx_mtime.tv_sec,
                     st.stx_mtime.tv_nsec);
@@ -73,7 +72,7 @@ static bool was_last_shutdown_managed(struct data_context *d)
         struct statx data;
         struct stat log;
 
-        if (m->unclean_shutdown || !stat_data_file(&d->settings, ARIA_CONTROL_FILE, &data) ||
+        if (m->unclean_shutdown || !stat_data_file(&d->settings, maria_flavor.shutdown_file, &data) ||
             stat(m->log_path, &log) == -1)
                 return false;
         return log.st_mtim.tv_sec != data.stx_mtime.tv_sec

@@ -31,7 +31,7 @@ enum data_step_result maria_start_as_primary(struct data_context *d)
         if (maria_kill_after_disk_full(d) ||
             (!(m->writes_paused && m->state.is_primary) && !maria_unlock_writes(d)))
                 return DATA_STEP_PENDING;
-        enum data_step_result step = maria_prepare_server(d);
+        enum data_step_result step = maria_flavor.prepare_server(d);
         return step == DATA_STEP_DONE ? DATA_STEP_NEXT : step;
 }
 
@@ -126,7 +126,7 @@ enum data_step_result maria_start_as_replica(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
 
         if (m->state.pid <= 0)
-                return maria_start_replica_server(d);
+                return maria_flavor.start_replica_server(d);
         if (!m->state.responsive)
                 return maria_wait_for_server(d);
         if (!m->state.managed)
@@ -144,7 +144,7 @@ enum data_step_result maria_start_as_replica(struct data_context *d)
                 return DATA_STEP_PENDING;
         if (data_pause_blocks_replication())
                 return DATA_STEP_DONE;
-        enum data_step_result step = maria_prepare_server(d);
+        enum data_step_result step = maria_flavor.prepare_server(d);
         return step == DATA_STEP_DONE ? DATA_STEP_NEXT : step;
 }
 
@@ -165,7 +165,8 @@ enum data_step_result maria_step_to_shutdown(struct data_context *d)
         }
         /* Demote first, because a clean shutdown would complete the waiting commits as if they had been
          * acknowledged. */
-        if (m->state.managed && m->state.responsive && d->observed.role == DATA_ROLE_PRIMARY)
+        if (m->state.managed && (m->state.responsive || maria_flavor.shutdown_completes_commit) &&
+            d->observed.role == DATA_ROLE_PRIMARY)
                 return maria_demote(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
         data_set_status(d, "the server is shutting down");
         return maria_stop_server(d);

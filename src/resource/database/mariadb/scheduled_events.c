@@ -43,33 +43,44 @@ static bool quote_account(const char *account, char *to, size_t size)
                text_format(to, size, "%s@%s", quoted, host) < size - 1;
 }
 
+void maria_event_enable(struct data_context *d, MYSQL_ROW event)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        char database[IDENTIFIER_SIZE * 2], name[IDENTIFIER_SIZE * 2], account[IDENTIFIER_SIZE * 4];
+
+        if (!maria_quote(event[0], '`', database, sizeof(database)) ||
+            !maria_quote(event[1], '`', name, sizeof(name)) ||
+            !quote_account(event[2], account, sizeof(account)) ||
+            !maria_execute(m, "alter definer = %s event %s.%s enable", account, database, name))
+                data_log_event(
+                        d,
+                        "cannot enable the scheduled event %s.%s on the new primary: %s; enable it manually with ALTER EVENT",
+                        event[0], event[1], m->sql_error);
+}
+
+void maria_events_start_scheduler(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (!maria_execute(m, "set global event_scheduler = on"))
+                data_log_event(
+                        d,
+                        "cannot start %s's event scheduler: %s; scheduled events do not run until you run SET GLOBAL event_scheduler = ON",
+                        maria_flavor.name, m->sql_error);
+}
+
 /* The server reads mysql.event only at startup, so each event that should run is enabled again with ALTER
  * EVENT. */
 void maria_events_enable(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char database[IDENTIFIER_SIZE * 2], name[IDENTIFIER_SIZE * 2], account[IDENTIFIER_SIZE * 4];
 
         if (!m->config.event_scheduler)
                 return;
         MYSQL_RES *result =
                 maria_query(m, "select db, name, definer from mysql.event where status <> 'DISABLED'");
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
-                bool done =
-                        maria_quote(row[0], '`', database, sizeof(database)) &&
-                        maria_quote(row[1], '`', name, sizeof(name)) &&
-                        quote_account(row[2], account, sizeof(account)) &&
-                        maria_execute(m, "alter definer = %s event %s.%s enable", account, database, name);
-                if (!done)
-                        data_log_event(
-                                d,
-                                "cannot enable the scheduled event %s.%s on the new primary: %s; enable it manually with ALTER EVENT",
-                                row[0], row[1], m->sql_error);
-        }
+        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+                maria_event_enable(d, row);
         mysql_free_result(result);
-        if (!maria_execute(m, "set global event_scheduler = on"))
-                data_log_event(
-                        d,
-                        "cannot start MariaDB's event scheduler: %s; scheduled events do not run until you run SET GLOBAL event_scheduler = ON",
-                        m->sql_error);
+        maria_events_start_scheduler(d);
 }

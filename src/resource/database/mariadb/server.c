@@ -55,9 +55,9 @@ static int write_account_init_file(struct data_context *d, char path[static DATA
                 return -errno;
         fprintf(file,
                 "set session sql_log_bin = 0;\n"
-                "create user if not exists '%s'@'localhost' identified via unix_socket;\n"
+                "create user if not exists '%s'@'localhost' identified %s;\n"
                 "grant all privileges on *.* to '%s'@'localhost' with grant option;\n",
-                d->settings.user, d->settings.user);
+                d->settings.user, maria_flavor.socket_authentication, d->settings.user);
         return fclose(file) == 0 ? 0 : -errno;
 }
 
@@ -108,6 +108,7 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
         struct maria_engine *m = maria_get_engine(d);
         static struct maria_cmdline o;
         char account[DATA_PATH_SIZE + 32], tmpdir[MARIA_TMPDIR_SIZE];
+        char *extra = NULL;
         bool filtered;
 
         if (maria_has_start_failed(d)) {
@@ -124,19 +125,21 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
         /* Delay the next attempt, so that operators can read the error in the status. */
         if (m->failed_starts > 1 && data_now_ms() < m->failed_at + START_RETRY_MS)
                 return DATA_STEP_FAILED;
-        if (!prepare_start(d, &filtered))
+        if ((maria_flavor.prepare_start != NULL && !maria_flavor.prepare_start(d, &extra)) ||
+            !prepare_start(d, &filtered))
                 return DATA_STEP_FAILED;
-        maria_cmdline_build(d, &o, keep_tail || m->keep_unacked, filtered);
+        maria_flavor.build_command_line(d, &o, keep_tail || m->keep_unacked, filtered);
         if (m->account_missing && write_account_init_file(d, account) == 0)
                 maria_cmdline_add(&o, "--init-file=%s", account);
         if (log_size(m) > LOG_SIZE_MAX)
                 (void)!truncate(m->log_path, 0);
         m->log_start_offset = log_size(m);
         m->account_missing = false;
-        char *environment[3] = {data_unit_getenv("TMPDIR") ? NULL
+        char *environment[4] = {data_unit_getenv("TMPDIR") ? NULL
                                                            : maria_create_tmpdir(&d->settings, tmpdir)};
         if (maria_find_address_needing_dns(&d->settings, &m->config) != NULL)
                 environment[environment[0] != NULL] = MARIA_RESOLVER_ENV;
+        environment[(environment[0] != NULL) + (environment[1] != NULL)] = extra;
         int r = data_server_start(d, o.argv, environment, m->log_path);
         if (r != 0) {
                 data_set_status(d, "cannot run %s: %s", m->server_path, data_error_text(-r));
@@ -226,6 +229,10 @@ enum data_step_result maria_stop_server(struct data_context *d)
         if (signaled_pid != m->state.pid && !has_finished_starting(m)) {
                 m->transition_start = m->transition_start == 0 ? now : m->transition_start;
                 data_set_status(d, "waiting for the server to finish starting before shutting it down");
+        } else if (signaled_pid != m->state.pid && maria_flavor.shutdown_completes_commit &&
+                   m->state.managed && (!m->state.responsive || m->state.semisync_enabled)) {
+                maria_kill_server(d);
+                return DATA_STEP_PENDING;
         } else if (signaled_pid != m->state.pid) {
                 maria_disconnect(m);
                 if (kill(m->state.pid, SIGTERM) == -1) {
@@ -252,7 +259,7 @@ bool maria_stop_io_thread(struct maria_engine *m)
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 maria_execute(m, "kill connection %s", row[0]);
         mysql_free_result(result);
-        return maria_execute(m, "stop slave io_thread");
+        return maria_execute(m, "stop %s io_thread", maria_flavor.replica);
 }
 
 /* Demotion: making the server read-only. */
@@ -317,9 +324,10 @@ unsigned maria_end_client_sessions(struct data_context *d)
                         lock_connection_id(m)));
 }
 
-static bool has_commits_awaiting_ack(struct maria_engine *m)
+bool maria_has_commits_awaiting_ack(struct maria_engine *m)
 {
-        MYSQL_RES *result = maria_query(m, "show global status like 'Rpl_semi_sync_master_wait_sessions'");
+        MYSQL_RES *result = maria_query(m, "show global status like 'Rpl_semi_sync_%s_wait_sessions'",
+                                        maria_flavor.source);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         bool waits = row == NULL || strcmp(row[1], "0") != 0;
 
@@ -366,10 +374,10 @@ bool maria_unlock_writes(struct data_context *d)
         return false;
 }
 
-/* Blocks all writes, and returns true if no commit is waiting for an acknowledgment. read_only stops ordinary
+/* read_only stops ordinary
  * clients, and the global read lock also stops the many accounts that may bypass read_only. Both have to wait
  * for running statements, so long statements are killed first. */
-static bool block_writes(struct data_context *d)
+bool maria_block_writes(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
@@ -385,7 +393,7 @@ static bool block_writes(struct data_context *d)
                 }
                 m->writes_paused = false;
         }
-        return !has_commits_awaiting_ack(m);
+        return !maria_has_commits_awaiting_ack(m);
 }
 
 /* If commits keep waiting for an acknowledgment that no replica will send, the only safe way to end them is
@@ -399,10 +407,10 @@ enum data_step_result maria_demote(struct data_context *d)
                 return maria_stop_server(d);
         if (m->transition_start == 0)
                 m->transition_start = data_now_ms();
-        if (block_writes(d)) {
+        if (maria_flavor.block_writes(d)) {
                 maria_execute(m, "set global event_scheduler = off");
                 maria_disconnect_clients(m);
-                maria_execute(m, "set global rpl_semi_sync_master_enabled = 0");
+                maria_disable_semisync(m);
                 m->transition_start = 0;
                 d->observed.answers = 0;
                 data_set_status(d, "the server no longer accepts writes");

@@ -42,16 +42,13 @@ static bool is_server_failure(struct data_context *d, MYSQL *sql)
 
 bool maria_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE])
 {
-        static const char question[] =
-                "set statement lock_wait_timeout = 1, max_statement_time = 0, sql_big_selects = 1 "
-                "for select 1 from mysql.gtid_slave_pos limit 1";
         MYSQL *sql = mysql_init(NULL);
 
         if (sql == NULL)
                 return true;
         if (mysql_real_connect(sql, NULL, d->settings.user, NULL, NULL, 0, maria_get_engine(d)->config.socket,
                                0) != NULL &&
-            mysql_query(sql, question) == 0)
+            mysql_query(sql, maria_flavor.probe_sql) == 0)
                 mysql_free_result(mysql_store_result(sql));
         bool again = is_socket_error(sql, EAGAIN);
         if (!again && is_server_failure(d, sql))

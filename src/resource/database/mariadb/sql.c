@@ -30,9 +30,6 @@ static void record_error(struct maria_engine *m, MYSQL *sql)
  * CHANGE MASTER contains a password. */
 MYSQL *maria_open_connection(struct data_context *d)
 {
-        static const char settings[] = MARIA_SESSION_SETUP_SQL
-                ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0,"
-                " wait_timeout = 31536000, idle_transaction_timeout = 0, enforce_storage_engine = NULL, old_passwords = 0";
         struct maria_engine *m = maria_get_engine(d);
         unsigned seconds = DATA_TIMEOUT_MS / 1000, off = 0;
         MYSQL *sql = mysql_init(NULL);
@@ -45,7 +42,8 @@ MYSQL *maria_open_connection(struct data_context *d)
         mysql_options(sql, MYSQL_OPT_LOCAL_INFILE, &off);
         mysql_options(sql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
         if (mysql_real_connect(sql, NULL, d->settings.user, NULL, NULL, 0, m->config.socket, 0) != NULL &&
-            mysql_query(sql, settings) == 0 && mysql_query(sql, "set session transaction read write") == 0)
+            mysql_query(sql, maria_flavor.local_session_sql) == 0 &&
+            mysql_query(sql, "set session transaction read write") == 0)
                 return sql;
         record_error(m, sql);
         mysql_close(sql);

@@ -27,6 +27,10 @@ static struct data_context d = {.engine_state = &m, .settings = {.data = "/tmp/h
 static char statement[256];
 static bool invalidated;
 
+const struct maria_flavor maria_flavor = {.shutdown_file = "aria_log_control",
+                                          .read_on_disk_state = maria_read_binlog_end,
+                                          .find_nontransactional_tables = maria_find_nontransactional_tables};
+
 /* Replacements for the parts of the engine that need a server or a machine. */
 void maria_read_boot_id(char boot[static MARIA_BOOT_ID_SIZE])
 {

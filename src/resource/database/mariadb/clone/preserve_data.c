@@ -28,8 +28,7 @@
  * stored outside the data directory. */
 #define BINLOG_LINK_NAME "haven.binlog"
 
-/* Builds an unused path by appending the current time to `prefix`, and also a counter if necessary. */
-static const char *make_unique_path(const char *prefix, char path[static MARIA_PATH_SIZE])
+const char *maria_make_unique_path(const char *prefix, char path[static MARIA_PATH_SIZE])
 {
         char date[32];
         time_t now = time(NULL);
@@ -74,7 +73,7 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
                 surplus = (struct binlog_divergence){0};
         r = binlog_save_diverged_events(
                 log, &surplus,
-                make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
+                maria_make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
         if (r == 0)
                 r = maria_dir_sync(maria_private_path(&d->settings, "", prefix));
         if (r != 0) {
@@ -158,7 +157,8 @@ bool maria_preserve_old_data(struct data_context *d)
         (void)unlink(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path));
         if (rmdir(maria_private_path(&d->settings, "before", before)) == 0 || errno == ENOENT)
                 return true;
-        if (rename(before, make_unique_path(maria_private_path(&d->settings, "kept", prefix), path)) == -1) {
+        if (rename(before, maria_make_unique_path(maria_private_path(&d->settings, "kept", prefix), path)) ==
+            -1) {
                 data_set_status(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
                 return false;
         }
@@ -196,7 +196,7 @@ static int make_preserved_binlog_directory(const char *base, const char *preserv
         ssize_t n = readlink(link, target, MARIA_PATH_SIZE - 1);
         if (n > 0)
                 target[n] = '\0';
-        else if (symlink(make_unique_path(prefix, target), link) == -1)
+        else if (symlink(maria_make_unique_path(prefix, target), link) == -1)
                 return -errno;
         if (mkdir(target, 0700) == -1 && errno != EEXIST)
                 return -errno;
@@ -240,7 +240,7 @@ bool maria_preserve_relay_log(struct data_context *d)
         DIR *dir = opendir(d->settings.data);
         int r = dir == NULL ? -errno : 0;
 
-        make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), preserved);
+        maria_make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), preserved);
         for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
                 text_format(path, sizeof(path), "%s/%s", preserved, e->d_name);
                 if (maria_is_relay_file(e->d_name) && ((mkdir(preserved, 0700) == -1 && errno != EEXIST) ||

@@ -152,9 +152,14 @@ static bool is_same_value(const char *a, const char *b)
 static const char *describe_option_override(const char *name, const char *value, const char *configured)
 {
         static const char *const kept[] = {"defaults-file", "no-defaults", "ignore-db-dirs",
-                                           "slave-parallel-threads"};
-        static const char *const by_role[] = {"read-only", "init-rpl-role", "rpl-semi-sync-master-enabled",
-                                              "rpl-semi-sync-slave-enabled"};
+                                           "slave-parallel-threads", "plugin-load-add"};
+        static const char *const by_role[] = {"read-only",
+                                              "init-rpl-role",
+                                              "rpl-semi-sync-master-enabled",
+                                              "rpl-semi-sync-slave-enabled",
+                                              "super-read-only",
+                                              "rpl-semi-sync-source-enabled",
+                                              "rpl-semi-sync-replica-enabled"};
 
         for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
                 if (strcmp(name, kept[i]) == 0)
@@ -174,13 +179,13 @@ static const char *describe_option_override(const char *name, const char *value,
         return value;
 }
 
-static void print_overrides(struct data_context *d, const struct maria_file_options *file)
+void maria_print_overrides(struct data_context *d, const struct maria_file_options *file)
 {
         static struct maria_cmdline o;
         static char others[sizeof(o.text)];
         size_t n = 0;
 
-        maria_cmdline_build(d, &o, false, false);
+        maria_flavor.build_command_line(d, &o, false, false);
         for (size_t i = 1; i < o.argc; i++) {
                 char *value = o.argv[i] + strlen(strncmp(o.argv[i], "--loose-", 8) == 0 ? "--loose-" : "--");
                 const char *name = strsep(&value, "="), *configured = maria_option_value(file, name);
@@ -245,7 +250,7 @@ void maria_print_compatibility(struct data_context *d)
                 printf("incompatible: %s\n", text_sanitize(o.text[i]));
         maria_print_ignored_unit_options();
         if (!maria_data_belongs_to_group(&d->settings)) {
-                print_overrides(d, &file);
+                maria_print_overrides(d, &file);
                 print_changes_besides_options(d, &file);
         }
         maria_options_free(&file);

@@ -3,6 +3,7 @@
 #include "resource/database/mariadb/config/network.h"
 
 #include "base/text.h"
+#include "resource/database/mariadb/flavor.h"
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -10,8 +11,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#define BIND_LIST_MIN_VERSION 101100 /* The first version that accepts several addresses. */
 
 /* Returns true if an entry of bind_address includes `ip`. Names are resolved as the server resolves them,
  * because binding to an address twice would keep the server from starting. */
@@ -108,7 +107,7 @@ bool maria_bind_needs_wildcard(const struct data_settings *s, const struct maria
 {
         char lacking[MARIA_BIND_ADDRESS_SIZE];
 
-        return c->version < BIND_LIST_MIN_VERSION &&
+        return c->version < maria_flavor.bind_list_version &&
                find_missing_addresses(s, configured_addresses(c), 0, lacking);
 }
 
@@ -120,7 +119,7 @@ bool maria_build_bind_address(const struct data_settings *s, const struct maria_
 
         if (!find_missing_addresses(s, configured, 0, lacking))
                 return false;
-        if (c->version < BIND_LIST_MIN_VERSION)
+        if (c->version < maria_flavor.bind_list_version)
                 text_copy(bind, MARIA_BIND_ADDRESS_SIZE, "*");
         else
                 text_format(bind, MARIA_BIND_ADDRESS_SIZE, "%s%s%s", configured,

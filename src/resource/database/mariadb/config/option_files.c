@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/mariadb/flavor.h"
 #include "resource/database/unit.h"
 
 #include <errno.h>
@@ -40,8 +41,8 @@ bool maria_find_program(const struct data_settings *s, const char *const names[]
                 }
         }
         text_format(why, DATA_TEXT_SIZE,
-                    "cannot find the program %s %s%s; install the MariaDB package that provides it", names[0],
-                    s->programs[0] != '\0' ? "in " : "on this machine", s->programs);
+                    "cannot find the program %s %s%s; install the %s package that provides it", names[0],
+                    s->programs[0] != '\0' ? "in " : "on this machine", s->programs, maria_flavor.name);
         return false;
 }
 
@@ -362,13 +363,15 @@ static int read_options(struct option_parser *r, const char *program, char why[s
         char option[DATA_PATH_SIZE + 32], last[DATA_TEXT_SIZE] = "", *text = NULL;
         size_t size;
         FILE *output = open_memstream(&text, &size);
-        struct child_run run = {.argv = (char *[]){(char *)program, option, "--mariadbd", NULL},
-                                .env = environ,
-                                .limit = PROGRAM_TIMEOUT,
-                                .foreground = true,
-                                .errors = r->filtered == NULL,
-                                .on_output = append_output,
-                                .user = output};
+        char *const *group = maria_flavor.option_groups;
+        struct child_run run = {
+                .argv = (char *[]){(char *)program, option, group[0], group[1], group[2], group[3], NULL},
+                .env = environ,
+                .limit = PROGRAM_TIMEOUT,
+                .foreground = true,
+                .errors = r->filtered == NULL,
+                .on_output = append_output,
+                .user = output};
 
         text_format(option, sizeof(option), "--defaults-file=%s", r->config->file);
         int error = output != NULL ? child_run(&run) : -ENOMEM;
@@ -417,8 +420,9 @@ int maria_config_read(const struct data_settings *s, struct maria_config *ret_co
         struct option_parser r = {.s = s, .config = ret_config};
         char program[DATA_PATH_SIZE];
 
-        *ret_config = (struct maria_config){.port = 3306, .parallel_threads = 4};
-        make_absolute_path(ret_config->log_bin, s->data, "haven-bin");
+        *ret_config = (struct maria_config){
+                .port = 3306, .parallel_threads = 4, .event_scheduler = maria_flavor.default_event_scheduler};
+        make_absolute_path(ret_config->log_bin, s->data, maria_flavor.default_binlog);
         int e = choose_option_file(s, ret_config, why);
         if (e == 0 && ret_config->file[0] != '\0') {
                 if (!maria_find_program(s, print_defaults_names, program, why))
@@ -566,9 +570,7 @@ const char *maria_option_value(const struct maria_file_options *options, const c
 int maria_detect_version(const struct data_settings *s, const char *server, unsigned *ret_version,
                          char why[static DATA_TEXT_SIZE])
 {
-        static const char remedy[] =
-                "the mariadb section supports only MariaDB; run MySQL and Percona Server with the OCF agent heartbeat:mysql instead (see haven-agents(5))";
-        char output[1024], path[DATA_PATH_SIZE + 16];
+        char output[1024];
         unsigned major, minor, patch;
         struct child_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", NULL},
                                 .limit = PROGRAM_TIMEOUT,
@@ -588,18 +590,8 @@ int maria_detect_version(const struct data_settings *s, const char *server, unsi
                                             : "the program printed nothing");
                 return -EINVAL;
         }
-        if (strstr(at, "MariaDB") == NULL) {
-                text_format(why, DATA_TEXT_SIZE, "%s is %s %u.%u.%u, but %s", server,
-                            strstr(at, "Percona") != NULL ? "Percona Server" : "MySQL", major, minor, patch,
-                            remedy);
+        if (!maria_flavor.accept_installation(s, server, at, major * 10000 + minor * 100 + patch, why))
                 return -ENOTSUP;
-        }
-        text_format(path, sizeof(path), "%s/mysql.ibd", s->data);
-        if (access(path, F_OK) == 0) {
-                text_format(why, DATA_TEXT_SIZE, "%s is a data directory of MySQL or Percona Server, but %s",
-                            s->data, remedy);
-                return -ENOTSUP;
-        }
         *ret_version = major * 10000 + minor * 100 + patch;
         return 0;
 }

@@ -30,7 +30,7 @@ struct maria_config {
 int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
                       char why[static DATA_TEXT_SIZE]);
 
-/* Determines the version of the server program. Rejects MySQL and Percona Server, and their data directories.
+/* Determines the version of the server program. Rejects the programs and data of another flavor.
  * Returns 0, or a negative errno with a message in `why`. */
 int maria_detect_version(const struct data_settings *s, const char *server, unsigned *ret_version,
                          char why[static DATA_TEXT_SIZE]);

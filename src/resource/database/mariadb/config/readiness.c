@@ -3,7 +3,6 @@
 #include "resource/database/mariadb/config/network.h"
 #include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/mariadb.h"
-#include "resource/database/mariadb/upgrade.h"
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -74,7 +73,7 @@ static void describe_promotion_blocker(struct data_context *d, const char *varia
         else if (d->settings.tls != DATA_TLS_PREFER && !has_tls)
                 text_copy(
                         text, DATA_TEXT_SIZE,
-                        "the setting 'replication-tls' requires TLS, but the server has no certificate; set ssl_cert and ssl_key in MariaDB's option file");
+                        "the setting 'replication-tls' requires TLS, but the server has no certificate; set ssl_cert and ssl_key in its option file");
         else if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
                 text_format(text, DATA_TEXT_SIZE, "user %s cannot read the replication-ca file %s: %s",
                             d->settings.user, d->settings.ca, data_error_text(errno));
@@ -99,10 +98,10 @@ static void query_binlog_filter(struct maria_engine *m)
 {
         struct maria_readiness *r = &m->readiness;
 
-        if (r->filter_pid == m->state.pid ||
+        if (maria_flavor.binlog_filter_sql == NULL || r->filter_pid == m->state.pid ||
             (m->state.waiting_commits > 0 && data_now_ms() > m->last_ack_at + RECENT_ACK_MS))
                 return;
-        MYSQL_RES *result = maria_query(m, "show master status");
+        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.binlog_filter_sql);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         if (row != NULL) {
                 const char *only = maria_column_value(result, row, "Binlog_Do_DB");
@@ -124,11 +123,7 @@ static void check_server_settings(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         struct maria_readiness *r = &m->readiness;
         char lacking[MARIA_BIND_ADDRESS_SIZE];
-        MYSQL_RES *result = maria_query(
-                m, "select case when @@global.tx_read_only then 'tx_read_only'"
-                   " when @@global.innodb_read_only then 'innodb_read_only'"
-                   " when @@global.innodb_force_recovery > 3 then 'innodb_force_recovery' else '' end,"
-                   " @@global.have_ssl = 'YES', @@global.port");
+        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.readiness_sql);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
         r->next_check = data_now_ms() + CHECK_INTERVAL_MS;
@@ -161,7 +156,8 @@ void maria_readiness_check(struct data_context *d)
         /* Skip the checks during a role change, so that they do not delay a promotion. */
         bool settled = m->state.responsive && m->prepared_pid == m->state.pid &&
                        (d->desired.goal == DATA_GOAL_PRIMARY) == m->state.is_primary;
-        maria_upgrade_tables(d, settled && r->job_pid == 0);
+        if (maria_flavor.upgrade_tables != NULL)
+                maria_flavor.upgrade_tables(d, settled && r->job_pid == 0);
         if (settled) {
                 check_option_files(d);
                 if (now >= r->next_check)
@@ -199,7 +195,7 @@ void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *
 {
         struct maria_engine *m = maria_get_engine(d);
         const char *self = d->settings.node[d->settings.self].name, *other = d->settings.node[primary].name;
-        MYSQL_RES *ours = maria_query(m, MARIA_SETTINGS_SQL);
+        MYSQL_RES *ours = maria_query(m, "%s", maria_flavor.settings_sql);
         char text[DATA_TEXT_SIZE] = "";
         size_t n = 0;
 

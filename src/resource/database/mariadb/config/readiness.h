@@ -44,5 +44,5 @@ struct maria_readiness {
 /* Runs the periodic checks of the server's settings and option files if they are due, and reports the
  * resulting warnings. Called in each loop iteration. */
 void maria_readiness_check(struct data_context *d);
-/* Compares the primary's result of MARIA_SETTINGS_SQL with that of the local server. */
+/* Compares the primary's result of maria_flavor.settings_sql with that of the local server. */
 void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *theirs);

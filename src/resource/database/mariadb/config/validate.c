@@ -76,7 +76,7 @@ static char *const *build_shell_command(const struct data_context *d, const char
         return o.argv;
 }
 
-static char *const *build_validation_command(const struct data_context *d)
+char *const *maria_build_validation_command(const struct data_context *d)
 {
         const struct maria_engine *m = d->engine_state;
 
@@ -115,7 +115,7 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
 
         if (m->config.file[0] == '\0')
                 return true;
-        struct child_run run = {.argv = build_validation_command(d),
+        struct child_run run = {.argv = maria_flavor.build_validation_command(d),
                                 .limit = VALIDATION_TIMEOUT,
                                 .errors = true,
                                 .output = output,
@@ -130,7 +130,7 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
 
 int maria_start_option_validation(struct data_context *d, const char *job)
 {
-        return data_side_job_start(d, job, build_validation_command(d), NULL);
+        return data_side_job_start(d, job, maria_flavor.build_validation_command(d), NULL);
 }
 
 bool maria_option_validation_passed(const struct data_context *d, char why[static DATA_TEXT_SIZE])
@@ -145,6 +145,10 @@ int maria_start_option_checksum(struct data_context *d, const char *job)
 
         if (!maria_find_program(&d->settings, names, program, why))
                 return -ENOENT;
-        return data_side_job_start(
-                d, job, build_shell_command(d, "\"$@\" --mariadbd 2>&1 | cksum", program, false), NULL);
+        char script[256];
+        size_t n = text_format(script, sizeof(script), "2>&1 \"$@\"");
+        for (size_t i = 0; i < 4 && maria_flavor.option_groups[i] != NULL; i++)
+                n += text_format(script + n, sizeof(script) - n, " %s", maria_flavor.option_groups[i]);
+        text_format(script + n, sizeof(script) - n, " | cksum");
+        return data_side_job_start(d, job, build_shell_command(d, script, program, false), NULL);
 }

@@ -3,6 +3,9 @@
 
 #include "resource/database/engine.h"
 
+/* Implements maria_flavor.build_validation_command() for MariaDB. */
+char *const *maria_build_validation_command(const struct data_context *d);
+
 /* Validates the option files and waits for the result. Returns false, with a message in `why`, if the server
  * would not start or the check fails. */
 bool maria_validate_options(const struct data_context *d, char why[static DATA_TEXT_SIZE]);

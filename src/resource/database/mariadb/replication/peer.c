@@ -1,18 +1,12 @@
-/* Queries the MariaDB servers of other nodes. Those nodes may be down, so all I/O is nonblocking.
- *
- * The primary asks its replicas how much they have received. A replica asks the primary whether it may
- * acknowledge commits, and holds a user lock on the primary for as long as it requests a copy of the data. */
+/* The connections to the servers of other nodes. Those nodes may be down, so all I/O is nonblocking. The flavor
+ * chooses the queries (flavor.h). */
 #include "resource/database/mariadb/mariadb.h"
-#include "resource/database/mariadb/replication/fetch.h"
-#include "resource/database/mariadb/replication/history.h"
 
 #include "base/text.h"
 
 #include <errmsg.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -24,9 +18,7 @@
 #define QUERY_TIMEOUT_MS        2500
 /* Timeout for the server's greeting. It is longer than QUERY_TIMEOUT_MS because the server first looks up the
  * client's address in DNS (config/network.h). */
-#define GREETING_TIMEOUT_MS        5000
-#define SCHEDULED_EVENTS_POLL_MS   5000
-#define SETTINGS_QUERY_INTERVAL_MS 10000
+#define GREETING_TIMEOUT_MS 5000
 /* A server that refuses this node's connections is reported only after this time. Harmless refusals, during a
  * server start or a key rotation, end sooner. */
 #define REFUSAL_REPORT_DELAY_MS 5000
@@ -35,6 +27,22 @@
 #define ERROR_HOST_BLOCKED  1129
 
 enum { PEER_DISCONNECTED, PEER_CONNECTING, PEER_READY, PEER_QUERYING, PEER_READING };
+
+uint16_t maria_node_port(const struct data_context *d, uint8_t node)
+{
+        const struct maria_engine *m = d->engine_state;
+
+        return d->settings.node[node].port != 0 ? d->settings.node[node].port : m->config.port;
+}
+
+bool maria_replicates_from(const struct data_context *d, uint8_t node)
+{
+        const struct maria_engine *m = d->engine_state;
+        const struct maria_slave_status *s = &m->state.slave;
+
+        return s->configured && strcmp(s->host, d->settings.node[node].address) == 0 &&
+               s->port == maria_node_port(d, node);
+}
 
 static void disconnect_peer(struct maria_peer *p)
 {
@@ -113,7 +121,7 @@ static void connect_to_peer(struct data_context *d, uint8_t node)
         mysql_options(p->sql, MYSQL_OPT_PROTOCOL, &tcp);
         mysql_options(p->sql, MYSQL_OPT_LOCAL_INFILE, &off);
         mysql_options(p->sql, MYSQL_OPT_BIND, data_node_address(&d->settings.node[d->settings.self]));
-        mysql_options(p->sql, MYSQL_INIT_COMMAND, MARIA_SESSION_SETUP_SQL);
+        mysql_options(p->sql, MYSQL_INIT_COMMAND, maria_flavor.session_sql);
         mysql_options(p->sql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
         mysql_options(p->sql, MYSQL_OPT_SSL_ENFORCE, &use_tls);
         mysql_options(p->sql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
@@ -124,146 +132,35 @@ static void connect_to_peer(struct data_context *d, uint8_t node)
         mysql_options(p->sql, MYSQL_OPT_WRITE_TIMEOUT, &seconds);
         /* The account name is stored in `m` and not on the stack, because the library keeps a pointer to it
          * until the connection is established. */
-        text_format(m->account, sizeof(m->account), MARIA_ASYNC_USER_PREFIX "%s",
-                    d->settings.node[d->settings.self].name);
+        maria_account_name(&d->settings, MARIA_ASYNC_USER_PREFIX, d->settings.self, m->account);
         p->started_at = data_now_ms();
         p->state = PEER_CONNECTING;
         p->wait_events = mysql_real_connect_start(&done, p->sql, to->address, m->account, m->password, NULL,
-                                                  to->port != 0 ? to->port : m->config.port, NULL, 0);
+                                                  maria_node_port(d, node), NULL, 0);
         handle_connect_progress(d, p, done);
 }
 
 static void send_peer_query(struct data_context *d, struct maria_peer *p, bool owner)
 {
-        struct maria_engine *m = maria_get_engine(d);
-        const char *self = d->settings.node[d->settings.self].name;
-        char question[2048];
-        /* While haven-data-copy is waiting for data, the query below holds the user lock that asks the
-         * primary for a copy (clone/clone.c). */
-        bool listens = m->needs_clone && data_job_is_running(d);
+        char question[MARIA_PEER_QUERY_SIZE];
         int failed = 0;
 
-        p->querying_survivor = owner && d->desired.goal == DATA_GOAL_PRIMARY;
-        owner = owner && !p->querying_survivor;
-        p->querying_events = owner && m->config.event_scheduler && data_now_ms() >= p->events_next &&
-                             d->observed.role == DATA_ROLE_REPLICA && m->lock_conn == NULL;
-        p->querying_clone_end = owner && !p->querying_events && m->clone_end.file[0] != '\0' &&
-                                !m->clone_end.answered && p == &m->peer[m->clone_end.owner];
-        p->querying_settings = owner && !p->querying_events && !p->querying_clone_end && p->is_primary &&
-                               m->state.slave.io_connected && data_now_ms() >= p->settings_next;
-        if (p->querying_survivor)
-                text_copy(question, sizeof(question),
-                          "select @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied");
-        else if (p->querying_settings)
-                text_copy(question, sizeof(question), MARIA_SETTINGS_SQL);
-        else if (p->querying_events)
-                text_copy(question, sizeof(question), "select db, name, status from mysql.event");
-        else if (p->querying_clone_end)
-                text_format(question, sizeof(question),
-                            "select ifnull(binlog_gtid_pos('%s', %llu), 'unknown') as position",
-                            m->clone_end.file, (unsigned long long)m->clone_end.at);
-        else if (owner)
-                /* User locks are recursive, so a lock that this session holds must not be taken again. */
-                text_format(
-                        question, sizeof(question),
-                        "select not @@global.read_only as leads, @@global.gtid_binlog_state as history,"
-                        " @@global.gtid_slave_pos as applied, @@global.server_id as number, " MARIA_RECOVERY_ID_SQL
-                        " as recovery,"
-                        " is_used_lock('" MARIA_SYNC_USER_PREFIX "%s') is not null as lets_confirm,"
-                        " is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK "') is not null as narrow,"
-                        " if(is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK
-                        "%s') is null, get_lock('" MARIA_RESTRICT_HOSTS_LOCK "%s', 0), 1),"
-                        " if(%d = (is_used_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX
-                        "%s') <=> connection_id()), 1, %s_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX "%s'%s))",
-                        self, self, self, listens, self, listens ? "get" : "release", self,
-                        listens ? ", 0" : "");
-        else
-                text_copy(question, sizeof(question), "show slave status");
-        if (owner)
-                maria_history_begin_comparison(d);
+        maria_flavor.build_peer_query(d, p, owner, question);
         p->started_at = data_now_ms();
-        p->local_position = gtid_set_sequence_sum(&m->state.binlog_pos);
+        p->local_position = gtid_set_sequence_sum(&maria_get_engine(d)->state.binlog_pos);
         p->state = PEER_QUERYING;
         p->wait_events = mysql_real_query_start(&failed, p->sql, question, strlen(question));
         if (p->wait_events == 0 && failed != 0)
                 disconnect_peer(p);
 }
 
-/* Stores the primary's GTID history and recovery ID. Returns false for a late response from a former
- * primary. */
-static bool store_primary_status(struct data_context *d, const struct maria_peer *p, MYSQL_RES *result,
-                                 MYSQL_ROW row)
-{
-        struct maria_engine *m = maria_get_engine(d);
-        char *history =
-                p - m->peer == d->desired.owner ? strdup(maria_column_value(result, row, "history")) : NULL;
-
-        if (history == NULL)
-                return false;
-        free(m->primary.history);
-        m->primary.history = history;
-        m->primary.server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), NULL, 10);
-        gtid_set_parse(maria_column_value(result, row, "applied"), &m->primary.slave_pos);
-        text_copy(m->primary.recovery_id, sizeof(m->primary.recovery_id),
-                  maria_column_value(result, row, "recovery"));
-        return true;
-}
-
 static void handle_query_result(struct data_context *d, struct maria_peer *p, MYSQL_RES *result, bool owner)
 {
-        struct maria_engine *m = maria_get_engine(d);
-        struct gtid_set position;
-        MYSQL_ROW row =
-                result == NULL || p->querying_events || p->querying_settings ? NULL : mysql_fetch_row(result);
-
         if (result == NULL) {
                 disconnect_peer(p);
                 return;
         }
-        if (p->querying_survivor) {
-                if (row != NULL)
-                        maria_fetch_store_position(d, (uint8_t)(p - m->peer),
-                                                   maria_column_value(result, row, "written"),
-                                                   maria_column_value(result, row, "applied"));
-        } else if (p->querying_settings) {
-                if (m->state.slave.io_connected)
-                        maria_compare_settings(d, (uint8_t)(p - m->peer), result);
-                p->settings_next = data_now_ms() + SETTINGS_QUERY_INTERVAL_MS;
-        } else if (p->querying_events) {
-                maria_events_copy_status(d, result);
-                p->events_next = data_now_ms() + SCHEDULED_EVENTS_POLL_MS;
-        } else if (p->querying_clone_end && m->clone_end.file[0] == '\0') {
-                /* Ignore the response: it gives the end position of a full copy that has since been replaced
-                 * by another. */
-        } else if (p->querying_clone_end) {
-                m->clone_end.answered = true;
-                m->clone_end.known =
-                        row != NULL && gtid_set_parse(maria_column_value(result, row, "position"), &position);
-                if (m->clone_end.known)
-                        gtid_set_merge(&m->clone_end.position, &position);
-        } else if (owner) {
-                p->is_primary = row != NULL && atoi(maria_column_value(result, row, "leads")) != 0 &&
-                                store_primary_status(d, p, result, row);
-                p->accepts_acks = row != NULL && atoi(maria_column_value(result, row, "lets_confirm")) != 0;
-                p->hosts_restricted = p->is_primary && atoi(maria_column_value(result, row, "narrow")) != 0;
-                /* A different recovery ID causes a full copy in any case, and explains the difference. */
-                if (p->is_primary && strcmp(m->primary.recovery_id, m->recovery_id) == 0)
-                        maria_history_compare(d);
-        } else if (row != NULL) {
-                bool known = gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &p->received);
-                p->behind_seconds = (uint32_t)atoi(maria_column_value(result, row, "Seconds_Behind_Master"));
-                p->is_receiving =
-                        known && strcasecmp(maria_column_value(result, row, "Slave_IO_Running"), "Yes") == 0;
-                if (m->state.responsive && m->state.is_primary && m->lock_conn == NULL &&
-                    strcmp(maria_column_value(result, row, "Master_Host"),
-                           d->settings.node[d->settings.self].address) == 0)
-                        maria_accounts_handle_refusal(
-                                d, (uint8_t)(p - m->peer),
-                                (unsigned)atoi(maria_column_value(result, row, "Last_IO_Errno")),
-                                maria_column_value(result, row, "Last_IO_Error"));
-        } else {
-                p->is_receiving = false;
-        }
+        maria_flavor.handle_peer_result(d, p, result, owner);
         mysql_free_result(result);
         p->last_response = data_now_ms();
         p->state = PEER_READY;

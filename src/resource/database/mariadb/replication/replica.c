@@ -21,13 +21,6 @@
 #define RETRY_DELAY_MS               2000
 #define SQL_THREAD_RESTART_WINDOW_MS (10 * 60 * 1000)
 
-static uint16_t get_node_port(const struct data_context *d, uint8_t node)
-{
-        const struct maria_engine *m = d->engine_state;
-
-        return d->settings.node[node].port != 0 ? d->settings.node[node].port : m->config.port;
-}
-
 static void choose_replication_account(struct data_context *d, char user[static 64])
 {
         const struct maria_engine *m = maria_get_engine(d);
@@ -39,15 +32,6 @@ static void choose_replication_account(struct data_context *d, char user[static 
 static const char *trusted_ca(const struct data_context *d)
 {
         return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
-}
-
-bool maria_replicates_from(const struct data_context *d, uint8_t node)
-{
-        const struct maria_engine *m = d->engine_state;
-        const struct maria_slave_status *s = &m->state.slave;
-
-        return s->configured && strcmp(s->host, d->settings.node[node].address) == 0 &&
-               s->port == get_node_port(d, node);
 }
 
 /* Certificate verification is set explicitly: from 11.4 on, a replica verifies by default, but during a
@@ -64,7 +48,7 @@ bool maria_change_source(struct data_context *d, uint8_t node, const char *user,
                        " master_password = '%s', master_use_gtid = slave_pos, master_connect_retry = 1,"
                        " master_heartbeat_period = 1, master_ssl = 1, master_ssl_verify_server_cert = %d,"
                        " master_ssl_ca = %s, master_delay = %u",
-                       d->settings.node[node].address, get_node_port(d, node), user, m->password,
+                       d->settings.node[node].address, maria_node_port(d, node), user, m->password,
                        d->settings.tls == DATA_TLS_VERIFY, ca, delay) &&
                maria_execute(m, "start slave");
 }
