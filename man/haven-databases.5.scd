@@ -410,6 +410,9 @@ replica might differ without any error. Do not grant SUPER or BINLOG ADMIN to ap
 - Before MariaDB 10.11, *skip_networking* or a *bind_address* that excludes the node's address or a virtual IP. These versions cannot listen
   on a list of addresses.
 
+Until haven has taken control, *haven check* also takes a temporary server in _/var/tmp_ through both roles, which needs a few seconds. That
+server has your options, except those for files, storage engines and the network. Correct a failure that it shows before you start havend.
+
 ## Accounts
 
 haven creates the accounts _haven:confirm:NODE_ and _haven:follow:NODE_ for each node, and creates them again if they are dropped or

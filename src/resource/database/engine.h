@@ -19,6 +19,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <sys/types.h>
 
 #define DATA_TIMEOUT_MS 1000
@@ -75,6 +76,9 @@ struct data_engine {
          * output for each setting that haven would override and for each incompatibility. Runs as the
          * server's user, without a state file or secret, and must change nothing. May be NULL. */
         void (*check_config)(struct data_context *d);
+        /* Called after check_config(). Writes the configuration of a temporary server in `directory` (trial.h), or
+         * returns false if there is nothing to try. May be NULL. */
+        bool (*write_trial_config)(struct data_context *d, FILE *to, const char *directory);
         /* Connects to the server, runs a query, and waits for the response without a time limit. Copies an
          * error to `error`, unless it only means that the server is busy, or is being started or stopped by
          * haven. Returns false if the server's listen queue is full, in which case the probe must be repeated.
@@ -92,6 +96,7 @@ struct data_engine {
 struct data_inspection {
         pid_t pid;         /* Main process of the server; 0 if it is not running. */
         bool unresponsive; /* The server is running, but did not respond completely during the inspection. */
+        bool refuses;      /* The server counts as unresponsive because it answered with an error. */
         bool restarting;   /* The engine is restarting the server as part of a promotion. */
         /* Replication positions of a replica, in any increasing unit. They are equal when nothing is left to
          * apply. */
@@ -147,7 +152,8 @@ struct data_context {
         /* A promotion is in progress: data_begin_primary_epoch() was called, but no inspection has seen the
          * server as primary yet. */
         bool promoting;
-        int ipc_fd; /* Socket to haven-core. */
+        bool is_trial; /* The server is temporary, and ends with this process (trial.h). */
+        int ipc_fd;    /* Socket to haven-core. */
         /* Descriptor that wakes the loop while it is readable, or -1. This is the pidfd of a server that
          * another process started, or a listening socket of the engine. */
         int wakeup_fd;

@@ -8,6 +8,7 @@
 #include "resource/database/iteration.h"
 #include "resource/database/operation.h"
 #include "resource/database/process.h"
+#include "resource/database/trial.h"
 #include "resource/database/unit.h"
 
 #include <dlfcn.h>
@@ -296,6 +297,7 @@ static int run_config_check(const char *engine)
         load_engine(engine);
         if (context.engine->check_config != NULL)
                 context.engine->check_config(&context);
+        data_trial_run(&context);
         return EXIT_SUCCESS;
 }
 

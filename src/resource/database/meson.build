@@ -10,7 +10,7 @@ data_configure = declare_dependency(link_with: data_configure_lib, dependencies:
 # The program exports the code that the engines share.
 helpers += {'haven-data': {
   'sources': files('catch_up.c', 'disk_space.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c', 'mounts.c', 'operation.c',
-                   'process.c', 'replace_data.c', 'replay_pause.c', 'role.c', 'unit.c', 'unit_syntax.c', 'upgrade.c'),
+                   'process.c', 'replace_data.c', 'replay_pause.c', 'role.c', 'trial.c', 'unit.c', 'unit_syntax.c', 'upgrade.c'),
   'dependencies': [child_blocking, data_ipc, cc.find_library('dl', required: false)],
   'link_whole': [helper_lib, data_ipc_lib],
   'export_dynamic': true,
@@ -54,7 +54,7 @@ if mariadb.found()
                      'mariadb/replication/primary.c', 'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c',
                      'mariadb/replication/strict_mode.c', 'mariadb/replication/history.c', 'mariadb/replication/fetch.c',
                      'mariadb/outside_run.c', 'mariadb/roles.c', 'mariadb/clone/replace.c', 'mariadb/replication/peer_queries.c',
-                     'mariadb/replication/semisync.c', 'mariadb/upgrade.c'),
+                     'mariadb/replication/semisync.c', 'mariadb/upgrade.c', 'mariadb/config/trial_options.c'),
                      dependencies: maria_dependencies)
   maria = declare_dependency(link_with: maria_lib, dependencies: maria_dependencies)
   plugins += {'haven-data-mariadb': {

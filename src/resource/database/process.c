@@ -250,7 +250,7 @@ int data_server_start(struct data_context *d, char *const argv[], char *const en
         int output = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
         if (output == -1)
                 return -errno;
-        pid_t pid = spawn_process(argv, environment, output, false);
+        pid_t pid = spawn_process(argv, environment, output, d->is_trial);
         close(output);
         if (pid < 0)
                 return (int)pid;

@@ -206,6 +206,13 @@ const char *data_unit_refresh(void)
         return read_unit(REFRESH_TIMEOUT);
 }
 
+void data_unit_forget(void)
+{
+        unit.name[0] = '\0';
+        json_object_clear(unit.properties);
+        json_object_clear(unit.environment);
+}
+
 const char *data_unit_getenv(const char *name)
 {
         return json_string_value(json_object_get(unit.environment, name));

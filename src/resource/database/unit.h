@@ -10,6 +10,9 @@ void data_unit_open(const char *engine, const struct data_settings *s);
 /* Reads the unit again, before the server starts. Returns what cannot be applied, or NULL. */
 const char *data_unit_refresh(void);
 
+/* Continues as if there were no unit. */
+void data_unit_forget(void);
+
 /* Returns the value of a variable of the unit, or NULL. */
 const char *data_unit_getenv(const char *name);
 /* Returns the paths of RequiresMountsFor=, separated by spaces. */

@@ -179,7 +179,8 @@ bool maria_start_creation(struct data_context *d, const char *directory)
                 data_set_status(d, "%s", why);
                 return false;
         }
-        if (m->config.file[0] != '\0')
+        /* A trial stands for data that already exists, so the options need not permit its creation. */
+        if (m->config.file[0] != '\0' && !d->is_trial)
                 text_format(file, sizeof(file), "--defaults-file=%s", m->config.file);
         else
                 text_copy(file, sizeof(file), "--no-defaults");

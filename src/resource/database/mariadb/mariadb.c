@@ -2,6 +2,7 @@
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/config/command_line.h"
 #include "resource/database/mariadb/config/compatibility.h"
+#include "resource/database/mariadb/config/trial_options.h"
 #include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/operations.h"
 #include "resource/database/mariadb/replication/strict_mode.h"
@@ -194,5 +195,6 @@ const struct data_engine data_engine = {
         .kill_blocking_sessions = maria_kill_blocking_sessions,
         .end_client_sessions = maria_end_client_sessions,
         .check_config = check_config,
+        .write_trial_config = maria_write_trial_options,
         .operations = &maria_operations,
 };

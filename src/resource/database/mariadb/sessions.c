@@ -64,6 +64,8 @@ void maria_report_inspection(struct data_context *d)
 
         d->inspection.pid = m->state.pid > 0 ? m->state.pid : 0;
         d->inspection.unresponsive = m->state.pid > 0 && !m->state.responsive;
+        d->inspection.refuses = d->inspection.unresponsive && m->sql_code != 0 &&
+                                (m->sql_code < CR_MIN_ERROR || m->sql_code > CR_MAX_ERROR);
         d->inspection.received = gtid_set_sequence_sum(received);
         for (uint8_t i = 0; i < received->count; i++)
                 for (uint8_t k = 0; k < all->count; k++) {

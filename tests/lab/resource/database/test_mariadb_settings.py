@@ -160,6 +160,19 @@ def test_a_hardened_server(lab, cluster):
     assert d.sql("alpha", "select count(*) from shop.orders") == ((3,),)
 
 
+def test_check_tries_the_statements_under_the_options(lab, cluster):
+    d = Installation(lab, cluster, "old_passwords = 1\nlog_error = /srv/error.log\n")
+    alpha, before = lab.machines["alpha"], os.listdir(d.path("alpha"))
+    alpha.run("mount", "-t", "tmpfs", "lab", "/var/tmp")
+    assert "temporary server" not in d.check()
+    d.configure("alpha", "tmp_disk_table_size = 1024\ntmp_memory_table_size = 0\n")
+    report = d.check()
+    assert "incompatible: with these options, haven fails" in report and "is full" in report, report
+    assert os.listdir(d.path("alpha")) == before and not alpha.pids("mariadbd") and alpha.run("ls", "/var/tmp").stdout == ""
+    d.configure("alpha")
+    d.start()
+
+
 def test_problems_and_another_source_address(lab, cluster):
     d = Installation(lab, cluster, "bind-address = 127.0.0.1\nskip-name-resolve\nplugin_dir = /srv\n")
     alpha, beta = (lab.machines[name] for name in NODES)

@@ -246,6 +246,7 @@ void maria_print_compatibility(struct data_context *d)
                 return;
         }
         find_conflicts(d, &file, &o);
+        maria_get_engine(d)->may_try = o.count == 0;
         for (size_t i = 0; i < o.count; i++)
                 printf("incompatible: %s\n", text_sanitize(o.text[i]));
         maria_print_ignored_unit_options();

@@ -198,6 +198,7 @@ static void append_to_option_list(struct option_parser *r, const char *line, boo
         }
         struct maria_file_option *o = &all[r->list->count++];
         o->name = strsep(&value, "=");
+        o->has_value = value != NULL;
         o->value = value == NULL ? "ON" : text_sanitize(value);
         o->ignored = omitted;
         for (size_t i = 0; i < ARRAY_SIZE(filters); i++)

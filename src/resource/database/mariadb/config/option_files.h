@@ -46,7 +46,8 @@ struct maria_file_options {
                  * "loose-". */
                 char *name;
                 const char *value; /* "ON" if the option has no value. */
-                bool ignored;      /* haven cancels the effect of this option. */
+                bool has_value;
+                bool ignored; /* haven cancels the effect of this option. */
         } * option;
 };
 
