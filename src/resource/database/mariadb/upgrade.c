@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -22,24 +23,55 @@ static struct {
         char warning[DATA_WARNING_SIZE];
 } upgrade;
 
-/* mariadb-upgrade records the release in the data directory, and has nothing to do within a series. The unit ran
- * it as root, so an outdated record is replaced with one that the server's user can write. */
-static bool needs_upgrade(struct data_context *d)
+static const char *const record_names[] = {"mariadb_upgrade_info", "mysql_upgrade_info"};
+
+/* `version` ends at a newline or at its NUL. */
+static void write_record(const struct data_settings *s, const char *version)
 {
-        static const char *const names[] = {"mariadb_upgrade_info", "mysql_upgrade_info"};
-        unsigned long running = mysql_get_server_version(maria_get_engine(d)->sql) / 100;
-        unsigned major, minor;
+        char path[MARIA_PATH_SIZE];
+
+        text_format(path, sizeof(path), "%s/%s", s->data, record_names[atoi(version) < 11]);
+        (void)file_replace(path, version, strcspn(version, "\n"), 0644);
+}
+
+void maria_upgrade_record_backup_release(const struct data_settings *s)
+{
+        static const char *const names[] = {"mariadb_backup_info", "xtrabackup_info"};
+        static const char key[] = "\nserver_version = ";
+        char path[MARIA_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-                char path[MARIA_PATH_SIZE], text[64] = "";
-                text_format(path, sizeof(path), "%s/%s", d->settings.data, names[i]);
-                if (file_read(path, text, sizeof(text) - 1) > 0 &&
-                    sscanf(text, "%4u.%2u", &major, &minor) == 2 && major * 100UL + minor >= running)
-                        return false;
-                if (access(path, W_OK) == -1 && errno == EACCES)
-                        (void)file_replace(path, text, strlen(text), 0644);
+                char text[8192] = "";
+                text_format(path, sizeof(path), "%s/%s", s->data, names[i]);
+                const char *at = file_read(path, text, sizeof(text) - 1) > 0 ? strstr(text, key) : NULL;
+                if (at != NULL)
+                        write_record(s, at + strlen(key));
         }
-        return true;
+}
+
+/* mariadb-upgrade records the release in the data directory, and has nothing to do within a series. It is not run
+ * without need, because a power cut meanwhile can damage the system tables. Only a copy that an earlier haven has
+ * made lacks the record. The unit ran the program as root, so an outdated record is replaced with a writable one. */
+static bool needs_upgrade(struct data_context *d)
+{
+        unsigned long running = mysql_get_server_version(maria_get_engine(d)->sql) / 100;
+        unsigned major, minor;
+        bool found = false;
+
+        for (size_t i = 0; i < ARRAY_SIZE(record_names); i++) {
+                char path[MARIA_PATH_SIZE], text[64] = "";
+                text_format(path, sizeof(path), "%s/%s", d->settings.data, record_names[i]);
+                if (file_read(path, text, sizeof(text) - 1) == -ENOENT)
+                        continue;
+                if (sscanf(text, "%4u.%2u", &major, &minor) == 2 && major * 100UL + minor >= running)
+                        return false;
+                if (access(path, W_OK) == -1)
+                        (void)file_replace(path, text, strlen(text), 0644);
+                found = true;
+        }
+        if (!found)
+                write_record(&d->settings, mysql_get_server_info(maria_get_engine(d)->sql));
+        return found;
 }
 
 static void record_failure(const char *why)
@@ -59,6 +91,10 @@ static void start_job(struct data_context *d)
                 return;
         }
         o.argc = o.used = 0;
+        maria_cmdline_add(&o, "/bin/sh");
+        maria_cmdline_add(&o, "-c");
+        maria_cmdline_add(&o, "\"$@\" && sync -f \"$0\"");
+        maria_cmdline_add(&o, "%s", d->settings.data);
         maria_cmdline_add(&o, "%s", program);
         maria_cmdline_add(&o, "--no-defaults");
         maria_cmdline_add(&o, "--socket=%s", maria_get_engine(d)->config.socket);

@@ -140,7 +140,7 @@ static const struct problem_type upgrade_failed = {
         .code = "data-upgrade-failed",
         .severity = SEVERITY_WARNING,
         .remedy =
-                "run 'mariadb-upgrade --skip-write-binlog' on that node, and correct the error that it reports",
+                "run 'mariadb-upgrade --skip-write-binlog' on that node, and correct the error that it reports; for a replica, 'haven database rebuild' also helps",
 };
 
 /* Manual: For 10 s, a replica has received changes without applying them, because replay is paused. */

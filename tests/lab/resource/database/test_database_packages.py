@@ -100,6 +100,9 @@ def test_replica_with_an_invalid_configuration_is_not_restarted(request, lab, mo
 def test_system_tables_of_another_series_are_upgraded_on_each_node(request, lab):
     p = Pair(request, lab, "mariadb")
     record = p.data + "/mysql_upgrade_info"
+    assert p.sh("beta", "cat " + record).startswith(p.sql("alpha", "select version()").split("-")[0])
+    p.write_some()
+    assert "mariadb-upgrade" not in p.events("beta"), "a new copy needs no upgrade"
     for node in p.c.nodes:
         p.sh(node, "rm -f {0}; umask 022; printf 10.5.1-MariaDB >{0}".format(record))
     files = [p.sh(node, "stat -c %%i %s/ibdata1" % p.data) for node in p.c.nodes]

@@ -8,6 +8,7 @@
 #include "resource/database/mariadb/clone/transfer.h"
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/upgrade.h"
 
 #include "base/file.h"
 #include "base/text.h"
@@ -64,6 +65,7 @@ void maria_clone_remove_metadata(const struct data_settings *s)
                 "backup-my.cnf",          "xtrabackup_binlog_pos_innodb", "xtrabackup_slave_info"};
         char path[MARIA_PATH_SIZE];
 
+        maria_upgrade_record_backup_release(s);
         for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
                 text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
                 unlink(path);
