@@ -126,6 +126,19 @@ int data_revalidate_replica(struct data_context *d)
         return epoch_is_none(before.epoch) ? 0 : data_marker_write(&d->settings, &d->persistent, &before);
 }
 
+/* A promotion must be recorded in the state file. The write is repeated here until it succeeds. */
+static void warn_if_state_is_unwritable(struct data_context *d)
+{
+        char text[DATA_WARNING_SIZE];
+        int r = data_state_last_save_error() == 0 ? 0 : data_state_save(&d->settings, &d->persistent);
+
+        if (r == 0)
+                return;
+        text_format(text, sizeof(text), "cannot write the state file %s: %s", d->settings.memory,
+                    data_error_text(-r));
+        data_set_warning(d, DATA_WARN_CANNOT_BE_PRIMARY, text);
+}
+
 static void end_client_sessions_if_requested(struct data_context *d)
 {
         static bool done;
@@ -494,6 +507,7 @@ uint32_t data_run_iteration(struct data_context *d)
         data_mounts_inspect(d);
         update_data_marker_file(d);
         data_upgrade_inspect(d);
+        warn_if_state_is_unwritable(d);
         /* If the role has changed or the replica has caught up, report that now. Other nodes are waiting for
          * it, and the following step may block. */
         if (d->observed.role != seen || !epoch_equal(d->observed.caught_up, d->previous.caught_up))

@@ -15,6 +15,8 @@
 
 #define FILE_SIZE_MAX 4096
 
+static int last_save_error;
+
 static json_t *identity_to_json(const struct data_settings *s)
 {
         return json_pack("{s:s, s:s, s:s, s:s}", "cluster", s->cluster, "group", s->group, "resource",
@@ -59,13 +61,17 @@ static int load_json_file(const char *path, json_t **ret_json)
         return *ret_json == NULL ? -EBADMSG : 0;
 }
 
-static int save_json_file(const char *path, json_t *json)
+/* With `reserve`, the file can also be replaced while its disk is full. */
+static int save_json_file(const char *path, json_t *json, bool reserve)
 {
         char text[FILE_SIZE_MAX];
         size_t n = json == NULL ? 0 : json_dumpb(json, text, sizeof(text), JSON_INDENT(1));
 
         json_decref(json);
-        return n == 0 || n > sizeof(text) ? -EMSGSIZE : file_replace(path, text, n, 0600);
+        if (n == 0 || n > sizeof(text))
+                return -EMSGSIZE;
+        return reserve ? file_replace_preallocated(path, text, n, sizeof(text), 0600)
+                       : file_replace(path, text, n, 0600);
 }
 
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory)
@@ -154,7 +160,12 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
         if (m->mount[0])
                 json_object_set_new(json, "mount", json_string(m->mount));
         json_object_set_new(json, "note", json_string(m->note));
-        return save_json_file(s->memory, json);
+        return last_save_error = save_json_file(s->memory, json, true);
+}
+
+int data_state_last_save_error(void)
+{
+        return last_save_error;
 }
 
 bool data_state_node_ever_had_data(const struct data_persistent_state *m)
@@ -211,7 +222,7 @@ static int write_marker(const struct data_settings *s, struct epoch epoch, uint3
         build_marker_path(s, path);
         set_epoch_member(json, "epoch", epoch);
         json_object_set_new(json, "serial", json_integer(serial));
-        return save_json_file(path, json);
+        return save_json_file(path, json, false);
 }
 
 int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,

@@ -50,6 +50,8 @@ void data_state_find_resource_name(const struct data_settings *s, const char *di
                                    char ret_name[static DATA_NAME_SIZE]);
 /* Writes the state file. Returns 0 once the file is on disk, or a negative errno. */
 int data_state_save(const struct data_settings *s, const struct data_persistent_state *m);
+/* Returns the result of the last data_state_save() in this process. */
+int data_state_last_save_error(void);
 
 /* Returns true if this node has ever had the group's data, or has begun to copy it. */
 bool data_state_node_ever_had_data(const struct data_persistent_state *m);
