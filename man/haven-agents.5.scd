@@ -171,7 +171,7 @@ Name each node by its host name, because some agents connect to the nodes by nam
 For heartbeat:redis, valkey, pgsql, pgsqlms, mysql and mariadb, haven asks each replica every 5s whether it replicates. haven uses the same
 client program, socket and account as the agent. PostgreSQL must be version 10 or later. If a replica has not replicated for 15s, or cannot
 be asked, *haven health* lists the problem *instance-not-replicating*. The primary is asked too, and is listed as *instance-hung* if it
-does not answer for 15s.
+does not answer for 15s. If its monitor action then times out, the primary has failed, and haven kills it before the stop action.
 
 For other agents, the status of the resource says "replication is not verified". A switchover can then lose the writes that the replica
 lacks.

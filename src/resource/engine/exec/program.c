@@ -166,7 +166,7 @@ static void on_health_check_done(struct program_resource *p, const struct action
 
         p->inconclusive_count = answer == PROGRAM_STATUS_UNKNOWN ? p->inconclusive_count + 1 : 0;
         if (answer == PROGRAM_NOT_RUNNING || answer == PROGRAM_FAILED ||
-            p->inconclusive_count >= INCONCLUSIVE_CHECKS_MAX) {
+            p->inconclusive_count >= (p->is_unresponsive ? 1 : INCONCLUSIVE_CHECKS_MAX)) {
                 p->step = PROGRAM_IDLE;
                 resource_report(&p->r, RESOURCE_EV_FAILED, "failed its health check: %s",
                                 p->ops->describe_result(p, PROGRAM_PROBE, result, text));

@@ -85,6 +85,8 @@ struct program_resource {
         struct resource_cgroup_waiter *exit_waiter;
         int tries;
         int inconclusive_count;
+        /* The server does not answer haven's own query, so a health check that times out is not repeated. */
+        bool is_unresponsive;
         bool recheck_now; /* Another health check must follow the running one immediately. */
         /* The next or running health check was triggered ahead of schedule, instead of by the interval. */
         bool unscheduled_check;

@@ -485,6 +485,20 @@ bool ocf_has_crashed_as_primary(const struct resource *r)
         return ((const struct ocf_resource *)r)->crashed_as_primary;
 }
 
+void ocf_set_unresponsive(struct resource *r, bool unresponsive)
+{
+        as_ocf_resource(r)->p.is_unresponsive = unresponsive;
+}
+
+void ocf_kill_if_unresponsive(struct resource *r)
+{
+        struct program_resource *p = &as_ocf_resource(r)->p;
+
+        if (p->is_unresponsive && p->cgroup[0])
+                resource_cgroup_kill(p->cgroup);
+        p->is_unresponsive = false;
+}
+
 bool ocf_has_no_processes(const struct resource *r)
 {
         const char *cgroup = ((const struct ocf_resource *)r)->p.cgroup;

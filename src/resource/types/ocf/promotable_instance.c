@@ -301,7 +301,11 @@ static void run_change(struct promotable_resource *p)
         case CHANGE_DEMOTE:
                 ocf_run_action(i, "demote", ocf_action_timeout(i, PROGRAM_STOP), NULL, on_demote_done);
                 break;
-        case CHANGE_STOP: resource_stop(i); break;
+        case CHANGE_STOP:
+                if (p->role == ROLE_FAILED)
+                        ocf_kill_if_unresponsive(i);
+                resource_stop(i);
+                break;
         case CHANGE_NONE: assert(false);
         }
 }

@@ -149,6 +149,8 @@ static void on_query_done(void *user, const struct action_result *result)
         s->query_ended = instant_now();
         s->answered = s->query_started;
         s->timed_out = !ok && promotable_has_elapsed(s->query_started, QUERY_INTERVAL);
+        if (p->role != ROLE_FAILED)
+                ocf_set_unresponsive(p->instance, s->timed_out && p->role == ROLE_PROMOTED);
         s->replicating = ok && replicating;
         s->empty = ok && empty;
         if (ok) {
