@@ -2,7 +2,7 @@ haven-database(8)
 
 # NAME
 
-haven-database - pause, restart, rebuild or restore a PostgreSQL or MariaDB server
+haven-database - pause, restart, rebuild or restore a PostgreSQL, MariaDB or MySQL server
 
 # SYNOPSIS
 

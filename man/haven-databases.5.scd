@@ -2,7 +2,7 @@ haven-databases(5)
 
 # NAME
 
-haven-databases - replication and failover of PostgreSQL, MariaDB and DRBD disks
+haven-databases - replication and failover of PostgreSQL, MariaDB, MySQL and DRBD disks
 
 # SYNOPSIS
 
@@ -16,9 +16,9 @@ group shop-db {
 
 # DESCRIPTION
 
-A *postgresql* or *mariadb* section in a group of *haven.conf*(5) runs a replicated database, and a *drbd* section a replicated disk. The
-node that runs the group is the primary, and the other nodes of the group are replicas. haven starts the servers, sets up replication, and
-resynchronizes a node that returns. When the primary fails, a replica takes over with all writes that were acknowledged to clients.
+A *postgresql*, *mariadb* or *mysql* section in a group of *haven.conf*(5) runs a replicated database, and a *drbd* section a replicated
+disk. The node that runs the group is the primary, and the other nodes of the group are replicas. haven starts the servers, sets up
+replication, and resynchronizes a node that returns. When the primary fails, a replica takes over with all acknowledged writes.
 
 A group can contain one database, which starts before its other resources. Disable the server's systemd unit. A cluster with an even number
 of nodes needs an arbiter of the type witness, disk, etcd or fence. With *accept-split*, the group runs without one, and a network partition
@@ -94,9 +94,6 @@ parameters that haven overrides, and how haven treats the server's data.
 
 A *mariadb* _NAME_ { } section defines a MariaDB server (the test suite runs 10.11). See also the section *MARIADB*.
 
-MySQL and Percona Server are not supported, and are refused without any change. Run them with the OCF agent *heartbeat:mysql*
-(*haven-agents*(5)).
-
 *data* = _PATH_
 	The data directory, such as _/var/lib/mysql_. Required.
 
@@ -128,6 +125,58 @@ MySQL and Percona Server are not supported, and are refused without any change. 
 
 *never-promote* = _LIST_
 	As for *postgresql*, but these replicas are asynchronous, because the only synchronous replica must be able to take over. Default: none.
+
+*synchronous-strict* = *yes*|*no*
+	As for *postgresql*. Default: no.
+
+*hang-timeout* = _TIME_
+	As for *postgresql*. Range: 0s to 1h. Default: 20s.
+
+*manual-restart* = *yes*|*no*
+	As for *postgresql*. Default: no.
+
+*start-timeout* = _TIME_
+	As for *postgresql*. Range: 1s to 1h. Default: 1m.
+
+*stop-timeout* = _TIME_
+	As for *postgresql*. Range: 1s to 1h. Default: 1m.
+
+## mysql
+
+A *mysql* _NAME_ { } section defines a server of MySQL 8.0, from 8.0.27 on, or of MySQL 8.4 (the test suite runs 8.0.33 and 8.4.2). All
+nodes need the same version, or a full copy can fail. See also the section *MYSQL*.
+
+*data* = _PATH_
+	The data directory, such as _/var/lib/mysql_. Required.
+
+*port* = _NUMBER_
+	The TCP port of the server. 0 selects the port in the server's configuration, or 3306 if none is set there.
+	Range: 0 to 65535. Default: 0.
+
+*config* = _PATH_
+	The server's configuration file. Default: _/etc/mysql/my.cnf_, or else _/etc/my.cnf_.
+
+*programs* = _PATH_
+	The directory of the server's executables. Default: detected automatically.
+
+*user* = _NAME_
+	The user that runs the server and owns the data. Default: mysql.
+
+*replication-tls* = *prefer*|*require*|*verify*
+	MySQL always replicates with TLS, so *prefer* and *require* are equivalent. With *verify*, the replica checks the primary's certificate
+	as for *postgresql*; a full copy checks its issuer, but not its address. Default: prefer.
+
+*replication-ca* = _PATH_
+	As for *postgresql*. Default: none.
+
+*asynchronous* = _LIST_
+	As for *postgresql*. Default: none.
+
+*delay* = _LIST_
+	As for *postgresql*. Default: none.
+
+*never-promote* = _LIST_
+	As for *mariadb*. Default: none.
 
 *synchronous-strict* = *yes*|*no*
 	As for *postgresql*. Default: no.
@@ -200,8 +249,8 @@ After *haven database adopt* or *haven move --accept-loss*, the other nodes may 
 therefore keeps all of its data when it is next resynchronized, even if it was offline during the command:
 
 - PostgreSQL keeps the data directory as _DATA.haven-old_, with its tablespaces and WAL (*haven-postgresql*(5)).
-- MariaDB keeps the data in _DATA/.haven_ (see *Preserved data*). A delayed or lagging replica also does so, together with its relay log, if
-  that log has transactions that the chosen data lacks.
+- MariaDB and MySQL keep the data in _DATA/.haven_ (see *Preserved data*). A delayed or lagging replica also does so, together with its
+  relay log, if that log has transactions that the chosen data lacks.
 - DRBD keeps an LVM snapshot that is as large as the volume, unless *keep* is *no*.
 
 Only an operator removes these copies. A node that has no room for the copy waits, and its status names the remedies. To return to a kept
@@ -310,8 +359,8 @@ A failover ends the blocking sessions at once, and a switchover after half a sec
 
 haven starts the server itself, with the *Environment*, *EnvironmentFile* and *Limit* settings of the systemd unit that would otherwise run
 it. That unit is _postgresql@VERSION-NAME_ in Debian's layout, _postgresql_ or _postgresql-VERSION_ for data in _/var/lib/pgsql_, and
-_mariadb_ for a server with the default option file. MariaDB also gets the options in *MYSQLD_OPTS*, and PostgreSQL the variables in Debian's
-file _environment_. *haven check* lists your other changes to the unit, which haven ignores.
+_mariadb_, _mysql_ or _mysqld_ for a server with the default option file. MariaDB and MySQL also get the options in *MYSQLD_OPTS*, and
+PostgreSQL the variables in Debian's file _environment_. *haven check* lists your other changes to the unit, which haven ignores.
 
 Changes apply at the server's next start. After raising a limit, or changing a file that only root can read, run *haven restart* first.
 
@@ -490,6 +539,77 @@ _unreplicated-TIME_
 _relay-log-TIME_
 	A relay log that could not be applied when the node was promoted with *--accept-loss*.
 
+# MYSQL
+
+The subsections *Synchronous replica*, *Readiness checks* and *Preserved data* of *MARIADB* apply to MySQL too, and so do the rules for
+external replicas and for a server that was started outside haven. However, a new MySQL primary does not fetch transactions from another
+replica.
+
+## Options that haven overrides in MySQL
+
+*haven check* shows each override with the value that it replaces. *datadir*, *port*, *pid_file*, *socket*, *bind_address*,
+*skip_networking* and the replication filters are treated as in MariaDB.
+
+*gtid_mode*, *enforce_gtid_consistency*, *log_bin*, *log_replica_updates*, *binlog_order_commits*, *skip_replica_start*
+	Enabled. The binary log keeps its name and its expiry.
+
+*sync_binlog*, *innodb_flush_log_at_trx_commit*, *binlog_format*, *replica_exec_mode*
+	Set to 1, 1, ROW and STRICT, respectively. haven also undoes a *SET GLOBAL* of these variables.
+
+*binlog_error_action*, *replica_skip_errors*, *replica_net_timeout*, *relay_log*, *relay_log_recovery*
+	Set to ABORT_SERVER, OFF, 5 seconds, _haven-relay_ and OFF, respectively.
+
+*disabled_storage_engines*
+	Set to MyISAM, MRG_MYISAM, MEMORY, ARCHIVE and CSV, because a full copy has such tables without their rows.
+
+*server_id*, *read_only*, *super_read_only*, *event_scheduler*, the semi-synchronous replication options
+	Set according to the node's role.
+
+haven loads the plugins auth_socket, clone, semisync_source and semisync_replica. A value of *SET PERSIST* would override haven's option, so
+haven removes those variables from _mysqld-auto.cnf_ before each start, and logs an event. That file and the _.pem_ files in the data
+directory belong to the node: they are not replicated, and a full copy leaves them in place.
+
+## What haven refuses in MySQL
+
+*haven check* reports the following as "incompatible". haven neither takes control of such a server nor stops it.
+
+- A table that does not use InnoDB. *haven database adopt* refuses such data too.
+- Option files that the server rejects.
+- *skip_grant_tables*, *innodb_read_only*, *transaction_read_only*, *innodb_force_recovery*, Group Replication, options for the plugins
+  semisync_master and semisync_slave, and options that disable TLS.
+- *innodb_directories*, and InnoDB's files outside the data directory.
+- A node whose first address is an IPv6 address.
+- Options with which haven's statements fail on a temporary server, as for MariaDB.
+
+## MySQL accounts
+
+haven maintains the same accounts as in MariaDB, and _haven:clone_ for full copies. A node name of more than 18 characters may be shortened
+in them. Their password is subject to validation. It has 32 characters, with at least three capitals, two small letters, two digits and
+three other characters.
+
+## Full copies in MySQL
+
+MySQL cannot roll back a transaction that is in its binary log. A replica therefore takes a full copy if it has any transaction that the
+primary lacks. haven compares the GTID sets before a replica connects, and then twice a second. Such transactions come from:
+
+- Commits that were waiting for the replica when a primary crashed. A former primary shows their rows until its copy begins.
+- A failover to a replica that had received less than this one.
+- Statements on the replica. *super_read_only* permits *FLUSH PRIVILEGES* and *FLUSH STATUS*; use *FLUSH LOCAL* instead.
+
+haven saves these transactions in _unreplicated-TIME_, which *mysqlbinlog* reads, and the next full copy may then delete the old data. If
+the binary log is encrypted, haven keeps the old data instead. Every replica also takes a full copy after *--accept-loss*.
+
+A full copy uses the clone plugin, and needs about 100 MB for a temporary server. With *synchronous-strict*, commits that wait for a replica
+would block its copy. haven then disconnects all clients once, and holds a global read lock until the copy has ended.
+
+## Acknowledgments in MySQL
+
+A *SHUTDOWN* statement, SIGTERM and disabling semi-synchronous replication all report success for commits that the replica has not received.
+haven therefore kills a primary whose commits keep waiting, instead of shutting it down. Do not do any of the three yourself.
+
+A replica must catch up before it can be promoted if its relay log was deleted or cannot be applied, or if its machine has crashed and
+*sync_relay_log* is not 1.
+
 # DRBD
 
 haven generates _/etc/drbd.d/NAME.res_, sets up the device on both nodes, and promotes it on the node that runs the group. A write completes
@@ -526,8 +646,8 @@ exactly its previous size. Do not run *drbdadm create-md* on the only current di
 
 # FILES
 
-These files are in the subdirectory _.haven_ of a MariaDB data directory. Do not create, edit or delete them. _running-BOOT_, _stopped_,
-_crashed_ and _outside_ are empty files. *haven-postgresql*(5) lists the files for PostgreSQL.
+These files are in the subdirectory _.haven_ of a MariaDB or MySQL data directory. Do not create, edit or delete them. _running-BOOT_,
+_stopped_, _crashed_, _outside_ and _new-copy_ are empty files. *haven-postgresql*(5) lists the files for PostgreSQL.
 
 _running-BOOT_
 	The server was started, and its files have not been synced since. _BOOT_ is the first 8 characters of the kernel's boot ID.
@@ -550,12 +670,19 @@ _history_
 _restored_
 	*haven database adopt* has chosen this data, so every replica takes a full copy.
 
+_new-copy_
+	MySQL has not yet finished its first start on a full copy. If that start keeps failing, the replica takes another copy.
+
+_disabled-events_
+	The scheduled events that are disabled on the MySQL primary, separated by commas. Each is _DATABASE.EVENT_, with hexadecimal names.
+
 _before/haven.redundant_
 	The primary had all transactions of _before_, so the next full copy may delete it, unless an operator has chosen the group's data
 	meanwhile.
 
 The COMMENT of the empty table _mysql.haven_recovery_ is a random ID of 16 hexadecimal digits. haven changes it when a crashed server with
-non-transactional tables becomes the primary. A replica with another ID takes a full copy.
+non-transactional tables becomes the primary. A replica with another ID takes a full copy. MySQL instead gets a GTID whose
+UUID begins with 68617665-6e00 in *gtid_purged*, when data that an operator has chosen, or that was used outside haven, becomes the primary.
 
 # EXAMPLES
 

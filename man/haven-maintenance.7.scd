@@ -96,8 +96,8 @@ While a node is detached:
 - The other nodes have a quorum without this node.
 - The cluster does not use *arbiter fence*.
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
-- No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
-  *realserver*, or a promotable OCF agent.
+- No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *mysql*, *drbd*, *mirror*, *gluster*,
+  *director*, *realserver*, or a promotable OCF agent.
 - No program on this node holds a lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
 - Fencing of this node, if configured, cuts its power. A storage or fabric device must be combined with a power device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.

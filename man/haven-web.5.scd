@@ -86,7 +86,7 @@ false, or *404* if the group does not exist.
 	counts as lag. Even an idle replica can therefore show 3 s, so do not use a limit below *5s*.
 
 	An amount limits the missing transaction log: bytes for PostgreSQL, optionally with *kB*, *MB*, *GB* or *TB* (powers of 1024), and
-	transactions for MariaDB. The limit of 30 seconds then applies as well.
+	transactions for MariaDB and MySQL. The limit of 30 seconds then applies as well.
 
 */group/*_NAME_*/read-only*[*?lag=*_LIMIT_]
 	*/active* or */replica* is true.

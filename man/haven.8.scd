@@ -175,7 +175,7 @@ at most 63 bytes.
 	Another name for *move*.
 
 *database* *status*|*pause*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--force*] [*--json*]
-	Pauses, restarts or rebuilds a PostgreSQL or MariaDB server, or starts the group with restored data. See *haven-database*(8).
+	Pauses, restarts or rebuilds a PostgreSQL, MariaDB or MySQL server, or starts the group with restored data. See *haven-database*(8).
 
 *drill* _GROUP_ [*-p*|*--port* _PORT_] [*--force*]
 	Tests a failover; run it on the active node. It simulates a failure of the group, measures the outage, and moves the group back. Alerts

@@ -238,7 +238,7 @@ recommended.
 *mirror*, *gluster*
 	*haven-mirror*(5)
 
-*postgresql*, *mariadb*, *drbd*
+*postgresql*, *mariadb*, *mysql*, *drbd*
 	*haven-databases*(5)
 
 *ocf*

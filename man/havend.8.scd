@@ -46,7 +46,7 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 |  haven-guard
 :  Supervises one *process* resource
 |  haven-data
-:  Manages one PostgreSQL or MariaDB server, or one DRBD device
+:  Manages one PostgreSQL, MariaDB or MySQL server, or one DRBD device
 |  haven-data-copy, haven-drbd
 :  Copy a MariaDB server's data; answer DRBD's *fence-peer* call
 |  haven-mount, haven-nfs, haven-gluster

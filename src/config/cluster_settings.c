@@ -33,11 +33,11 @@ static void fill_replication_settings(const struct config *c, const struct confi
         if (!copy)
                 return;
         to->replicated = true;
-        /* MariaDB gets at most one synchronous replica, because its semi-synchronous replication waits for
+        /* MariaDB and MySQL get at most one synchronous replica, because their semi-synchronous replication waits for
          * only one acknowledgement. 0 means no limit. */
-        to->sync_replicas_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
+        to->sync_replicas_max = resource_kind_is_semisync(copy->kind) ? 1 : 0;
         text_copy(to->position_unit, sizeof(to->position_unit),
-                  copy->kind == RESOURCE_MARIADB ? "transactions" : "bytes");
+                  resource_kind_is_semisync(copy->kind) ? "transactions" : "bytes");
         to->strict = config_as_database(copy)->synchronous_strict;
         for (uint8_t i = 0; i < to->node_count; i++) {
                 struct config_replica replica = config_replica_for_node(copy, c->node[to->node[i]].name);

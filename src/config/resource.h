@@ -64,10 +64,16 @@ static inline bool config_resource_is_independent(const struct config_resource *
         return r->optional || r->stopped;
 }
 
+/* Returns true for MariaDB and MySQL, whose semi-synchronous replication waits for only one replica. */
+static inline bool resource_kind_is_semisync(enum resource_type_id kind)
+{
+        return kind == RESOURCE_MARIADB || kind == RESOURCE_MYSQL;
+}
+
 /* Returns true if the type's settings are a struct config_database_resource. */
 static inline bool resource_kind_is_database(enum resource_type_id kind)
 {
-        return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB;
+        return kind == RESOURCE_POSTGRESQL || resource_kind_is_semisync(kind);
 }
 
 /* Returns the settings of a director, or NULL for a resource of another type. */

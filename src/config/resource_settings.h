@@ -102,7 +102,7 @@ struct config_script_resource {
         enum script_style style;
 };
 
-/* A PostgreSQL or MariaDB server. */
+/* A PostgreSQL, MariaDB or MySQL server. */
 struct config_database_resource {
         char data[256];        /* The data directory. */
         int port;              /* The server's port; if 0, the server's own configuration decides. */

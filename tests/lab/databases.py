@@ -104,7 +104,21 @@ class MariaDB:
         return server, (max((int(gtid.split("-")[2]) for gtid in position.split(",") if gtid), default=0),)
 
 
-ENGINES = {"postgresql": PostgreSQL, "mariadb": MariaDB}
+class MySQL(MariaDB):
+    INSERT = "insert into haven_rows.haven_rows values (%s)"
+
+    def insert(self, connection, number):
+        cursor = connection.cursor()
+        cursor.execute(self.INSERT, (number,))
+        cursor.execute("select @@hostname, @@global.gtid_executed")
+        server, executed = cursor.fetchone()
+        connection.commit()
+        # "UUID:1-530:532": the number of all transactions
+        ranges = [part.split("-") for source in executed.split(",") for part in source.split(":")[1:]]
+        return server, (sum(int(each[-1]) - int(each[0]) + 1 for each in ranges),)
+
+
+ENGINES = {"postgresql": PostgreSQL, "mariadb": MariaDB, "mysql": MySQL}
 
 
 # the client

@@ -6,6 +6,7 @@
 import os
 import shutil
 
+import mysql_servers
 from lab import wait_for
 from lab.tools import PG_BIN, run, server_program
 
@@ -44,8 +45,8 @@ rpl_semi_sync_master_timeout = 3600000
 
 def missing(engine):
     """Why this machine cannot run such a database, or None."""
-    program = {"postgresql": POSTGRESQL + "/postgres", "mariadb": "/usr/sbin/mariadbd"}[engine]
-    module = {"postgresql": "psycopg2", "mariadb": "pymysql"}[engine]
+    program = {"postgresql": POSTGRESQL + "/postgres", "mariadb": "/usr/sbin/mariadbd", "mysql": mysql_servers.SERVER}[engine]
+    module = {"postgresql": "psycopg2", "mariadb": "pymysql", "mysql": "pymysql"}[engine]
     try:
         __import__(module)
     except ImportError:
@@ -202,6 +203,30 @@ class MariaDBPair(Pair):
         status = self.machine(name).run("mariadb", "--no-defaults", "-E", "-u", "root", "-S", self.data(name) + ".sock", "-e",
                                         "show slave status").stdout
         return next(line.split(":", 1)[1].strip() for line in status.splitlines() if "Gtid_IO_Pos:" in line)
+
+
+class MySQLPair(MariaDBPair):
+    """Only for measuring commits: it can be started, but has no procedure for a failover."""
+    engine = "mysql"
+    OPTIONS = {**mysql_servers.SMALL, "gtid_mode": "ON", "enforce_gtid_consistency": "ON",
+               "plugin_load": "semisync_source.so;semisync_replica.so", "rpl_semi_sync_source_timeout": 3600000}
+
+    def start(self):
+        for number, machine in enumerate(self.machines, 1):
+            data = self.data(machine.name)
+            shutil.chown(machine.directory, self.user, self.user)
+            run("cp", "-aT", mysql_servers.template(), data)
+            os.remove(data + "/auto.cnf")
+            with open(data + ".cnf", "w", encoding="utf-8") as f:
+                f.write(mysql_servers.option_file({**self.OPTIONS, "datadir": data, "socket": data + ".sock", "server_id": number}))
+            self.serve(machine.name, mysql_servers.SERVER, "--defaults-file=" + data + ".cnf")
+            self.wait_server(machine.name)
+        first, second = self.machines
+        self.sql(first.name, "grant replication slave on *.* to app@'%'")
+        self.sql(second.name, "set global super_read_only = 1, global rpl_semi_sync_replica_enabled = 1; change replication source to"
+                              " source_host = '%s', source_user = 'app', source_ssl = 1, source_auto_position = 1; start replica" %
+                 first.address["front"])
+        self.sql(first.name, "set global rpl_semi_sync_source_enabled = %d" % self.synchronous)
 
 
 PAIRS = {kind.engine: kind for kind in (PostgreSQLPair, MariaDBPair)}

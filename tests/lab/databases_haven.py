@@ -9,6 +9,7 @@ import random
 import time
 
 import databases
+import mysql_servers
 from databases_hand import DEBIANS, POSTGRESQL
 from databases_hand import missing as no_server
 from lab import now, wait_for
@@ -82,6 +83,20 @@ class MariaDB:
                                    "grant all on haven_rows.* to app@'%';\n")
 
 
+class MySQL(MariaDB):
+    resource = "mysql main { data = /srv/data  programs = %s }" % mysql_servers.PROGRAMS
+    program = "mysqld"
+
+    @staticmethod
+    def use(machine):
+        machine.run("cp", "-aT", mysql_servers.template(), "/srv/data")
+
+    @staticmethod
+    def install(machine, settings):
+        machine.run("sh", "-c", "cat >/etc/mysql/my.cnf", input=mysql_servers.option_file({**mysql_servers.SMALL, **settings}))
+        mysql_servers.install_keys(machine, "/srv/data")
+
+
 class OtherPostgreSQL(PostgreSQL):
     """Of any release, as its own makers install it: all lies in the data."""
     resource = "postgresql main { data = /var/lib/postgresql/main  programs = %s }" % POSTGRESQL
@@ -107,11 +122,13 @@ class OtherPostgreSQL(PostgreSQL):
 
 
 ENGINES = {"postgresql": PostgreSQL if POSTGRESQL == DEBIANS else OtherPostgreSQL, "mariadb": MariaDB}
+# Tests that run for each of ENGINES use statements that MySQL lacks. It has its own in test_mysql.py.
+ALL_ENGINES = {**ENGINES, "mysql": MySQL}
 
 
 def make_server(lab, engine, name, disk=None):
     """A machine with directories of its own for the database; with `disk` its data lies on one of that size."""
-    kind, place, mounts = ENGINES[engine], os.path.join(lab.directory, name + "-disk"), []
+    kind, place, mounts = ALL_ENGINES[engine], os.path.join(lab.directory, name + "-disk"), []
     os.chmod(lab.directory, 0o755)
     for directory, where in kind.places.items():
         own = os.path.join(place, directory)
@@ -130,11 +147,11 @@ def make_cluster(lab, engine, nodes=2, disk=None, settings=None, **named):
     """A lab.haven.Cluster with the group "shop"; two nodes have a witness, three need none."""
     names = NAMES[:nodes]
     for name in names:
-        ENGINES[engine].install(make_server(lab, engine, name, disk), settings or {})
-    ENGINES[engine].use(lab.machines[names[0]])
+        ALL_ENGINES[engine].install(make_server(lab, engine, name, disk), settings or {})
+    ALL_ENGINES[engine].use(lab.machines[names[0]])
     witness = Witness(lab) if nodes == 2 else None
     c = Cluster(lab, names, arbiter=witness.arbiter() if witness else "none", service=None, groups=[
-        group_text(GROUP, names, lab.floating(), failback="manual", first=ENGINES[engine].resource)], **named)
+        group_text(GROUP, names, lab.floating(), failback="manual", first=ALL_ENGINES[engine].resource)], **named)
     c.witness = witness
     if witness:
         run(haven_program(), "keygen", c.key_path)
@@ -148,7 +165,7 @@ class Writers:
     the others say: what a former owner acknowledges has to be there, too."""
 
     def __init__(self, storm, client):
-        user = ENGINES[storm.engine].client
+        user = ALL_ENGINES[storm.engine].client
         self.main = databases.Writer(client, storm.engine, storm.address, clients=2, **user)
         self.all = [self.main] + [databases.Writer(client, storm.engine, m.address["front"], retry=0.3, interval=0.05, **user)
                                   for m in storm.cluster.machines()]
@@ -173,7 +190,7 @@ class DatabaseStorm(Storm):
         self.lab, self.engine, self.bound, self.say = lab, engine, bound, say
         self.cluster = self.make_cluster(nodes)
         self.address, self.faults, self.writer = self.cluster.address, [], None
-        self.program, self.copies = ENGINES[engine].program, min(nodes, ENGINES[engine].copies)
+        self.program, self.copies = ALL_ENGINES[engine].program, min(nodes, ALL_ENGINES[engine].copies)
 
     def make_cluster(self, nodes):
         return make_cluster(self.lab, self.engine, nodes, disk="700M", watch=False)  # an address may be held behind a shut gate
@@ -215,7 +232,7 @@ class DatabaseStorm(Storm):
         node.machine.kill([pid for pid, p in node.processes().items() if p[1] == "haven-data"])
 
     def disk_full(self, node):
-        place = ENGINES[self.engine].places["lib"]
+        place = ALL_ENGINES[self.engine].places["lib"]
         node.machine.run("sh", "-c", "for size in 1M 4k 4k; do dd if=/dev/zero bs=$size >>%s/filler; done 2>/dev/null" % place,
                          check=False)
         return lambda: node.machine.run("rm", "-f", place + "/filler")
@@ -285,7 +302,7 @@ class DatabaseStorm(Storm):
 
     def story(self):
         """The cluster's, and what the servers have said last."""
-        parts, place = [self.cluster.story()], ENGINES[self.engine].places["lib"]
+        parts, place = [self.cluster.story()], ALL_ENGINES[self.engine].places["lib"]
         for name, node in self.cluster.nodes.items():
             if node.machine.powered:
                 parts.append("--- %s: status\n%s" % (name, node.haven("status", check=False).stdout))

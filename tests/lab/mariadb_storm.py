@@ -96,8 +96,8 @@ class Writers:
     """InnoDB rows through the virtual IP, and through each node's own address whatever its role is. The load is light."""
 
     def __init__(self, storm, client):
-        self.main = databases.Writer(client, "mariadb", storm.address, clients=2, interval=0.02, retry=0.1, user="app")
-        self.all = [self.main] + [databases.Writer(client, "mariadb", m.address["front"], retry=0.5, interval=0.1, user="app")
+        self.main = databases.Writer(client, storm.engine, storm.address, clients=2, interval=0.02, retry=0.1, user="app")
+        self.all = [self.main] + [databases.Writer(client, storm.engine, m.address["front"], retry=0.5, interval=0.1, user="app")
                                   for m in storm.cluster.machines()]
 
     def since(self, when):

@@ -39,6 +39,7 @@ lab_files = [
   'resource/database/mariadb_settings', 'resource/database/mariadb_sessions', 'resource/database/postgresql_probe',
   'resource/database/mariadb_page', 'resource/database/database_roles', 'resource/database/database_retries',
   'resource/database/data_mariadb_history', 'resource/database/mariadb_three_nodes',
+  'resource/database/mysql', 'resource/database/mysql_storm', 'resource/database/mysql_page',
   'resource/database/mariadb_storm', 'quorum/ready_arbiter', 'resource/ocf', 'cluster/orders', 'monitor/kinds', 'resource/promotable',
   'quorum/lost_majority', 'cluster/operator_waits',
   'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover', 'resource/agents_examples', 'resource/database/replica_classes',
@@ -84,3 +85,9 @@ foreach which : ['resource/database/test_data_postgresql.py', 'resource/database
   newer += meson.current_source_dir() + '/' + which
 endforeach
 test('lab-newer', find_program('run'), args: newer, suite: 'lab', env: newer_env, timeout: 2400, depends: lab_tools, priority: 95)
+
+# The tests above use MySQL 8.4.
+older_env = lab_env
+older_env.set('HAVEN_MYSQL', '8.0')
+test('lab-mysql-8.0', find_program('run'), args: meson.current_source_dir() / 'resource/database/test_mysql.py', suite: 'lab',
+     env: older_env, timeout: 3000, depends: lab_tools, priority: 95)

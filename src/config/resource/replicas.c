@@ -145,11 +145,11 @@ struct config_replica config_replica_for_node(const struct config_resource *data
         for (size_t i = 0; i < config_as_database(database)->replica_count; i++)
                 if (strcmp(config_as_database(database)->replica[i].node, node) == 0)
                         found = config_as_database(database)->replica[i];
-        /* Add the implied settings. MariaDB has only one synchronous replica, which must be able to take
-         * over, so a MariaDB replica that is never promoted is also asynchronous. */
+        /* Add the implied settings. MariaDB and MySQL have only one synchronous replica, which must be able to take
+         * over, so a replica that is never promoted is also asynchronous. */
         found.promoted_by_move = found.asynchronous && !found.never_promote && found.delay.us == 0;
         found.asynchronous |=
-                found.delay.us != 0 || (found.never_promote && database->kind == RESOURCE_MARIADB);
+                found.delay.us != 0 || (found.never_promote && resource_kind_is_semisync(database->kind));
         found.never_promote |= found.asynchronous;
         return found;
 }

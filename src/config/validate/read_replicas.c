@@ -21,7 +21,7 @@ static const struct config_group *find_database_group(struct config_tree *t, con
                 config_error(
                         t, config_setting_location(t, group, "reads"),
                         "group %s: reads = %s names a group that has no replicated database; 'reads' must "
-                        "name a group that has a postgresql or mariadb resource",
+                        "name a group that has a postgresql, mariadb or mysql resource",
                         group->name, group->reads);
                 return NULL;
         }

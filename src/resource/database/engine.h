@@ -1,4 +1,4 @@
-/* The interface between haven-data and its database engines (PostgreSQL, MariaDB and DRBD).
+/* The interface between haven-data and its database engines (PostgreSQL, MariaDB, MySQL and DRBD).
  *
  * haven-data is a single-threaded loop that manages one server. In each iteration, the engine inspects the
  * server and then takes one step toward the desired state (protocol.h). An inspection or a step may block

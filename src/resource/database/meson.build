@@ -33,7 +33,9 @@ if pq.found()
                      'postgresql/storage/unlogged_tables.c', 'postgresql/storage/wal.c', 'postgresql/storage/wal_archive.c'),
     'dependencies': [child_blocking, data_ipc, libcrypto, pq.as_system()],
   }}
-  # Preloaded into PostgreSQL, which has no sanitizer runtime. The project's other sanitizer options are then unused.
+endif
+if pq.found() or mariadb.found()
+  # Preloaded into PostgreSQL and MySQL, which have no sanitizer runtime. The project's other sanitizer options are then unused.
   plugins += {'haven-freebind': {
     'sources': files('postgresql/freebind.c'),
     'c_args': ['-fno-sanitize=all', cc.get_supported_arguments('-Wno-unused-command-line-argument')],
@@ -59,6 +61,13 @@ if mariadb.found()
   maria = declare_dependency(link_with: maria_lib, dependencies: maria_dependencies)
   plugins += {'haven-data-mariadb': {
     'sources': files('mariadb/mariadb.c'),
+    'dependencies': maria,
+  }}
+  plugins += {'haven-data-mysql': {
+    'sources': files('mysql/accounts.c', 'mysql/binlog.c', 'mysql/clone.c', 'mysql/command_line.c', 'mysql/compatibility.c',
+                     'mysql/gtid.c', 'mysql/inspect.c', 'mysql/mysql.c', 'mysql/peer_queries.c', 'mysql/persisted.c',
+                     'mysql/preserve_data.c', 'mysql/primary.c', 'mysql/relay_log.c', 'mysql/replica.c', 'mysql/scheduled_events.c',
+                     'mysql/server.c', 'mysql/sessions.c', 'mysql/strict_mode.c', 'mysql/table_scan.c'),
     'dependencies': maria,
   }}
   # Clones the data to a node that has none.

@@ -51,6 +51,9 @@ static void find_unit_name(const char *engine, const struct data_settings *s)
 {
         char version[DATA_NAME_SIZE], cluster[DATA_NAME_SIZE];
 
+        if (strcmp(engine, "mysql") == 0 && access("/usr/lib/systemd/system/mysqld.service", F_OK) == 0 &&
+            access("/usr/lib/systemd/system/mysql.service", F_OK) == -1)
+                engine = "mysqld"; /* The name in RPM packages. */
         if (strcmp(engine, "postgresql") != 0) {
                 if (!s->disk[0] &&
                     (!s->config[0] || text_has_word("/etc/mysql/my.cnf /etc/my.cnf", s->config)))

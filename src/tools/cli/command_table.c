@@ -190,7 +190,7 @@ const struct command cli_commands[] = {
         {"database", "status|pause|resume|restart|rebuild|adopt GROUP [NODE]", 2, 5,
          BIT(OPTION_JSON) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_FORCE),
          "inspect or maintain the database servers of a group",
-         "Runs an operation on the PostgreSQL or MariaDB server of GROUP on NODE, and prints its progress.\n"
+         "Runs an operation on the PostgreSQL, MariaDB or MySQL server of GROUP on NODE, and prints its progress.\n"
          "You can run the command on any node. See haven-database(8).\n\n"
          "  status    Shows the state of each server.\n"
          "  pause     Stops applying changes on a replica, for a backup. The replica stays synchronous.\n"

@@ -153,7 +153,7 @@ static void the_manual_says_what_the_table_says(void **state)
                               strncmp(w->section, "alert ", 6) == 0 || strncmp(w->section, "watch", 5) == 0;
                 bool dog = strcmp(w->section, "watchdog") == 0;
                 bool copy = strcmp(w->section, "postgresql") == 0 || strcmp(w->section, "mariadb") == 0 ||
-                            strcmp(w->section, "drbd") == 0;
+                            strcmp(w->section, "mysql") == 0 || strcmp(w->section, "drbd") == 0;
                 bool director = strcmp(w->section, "director") == 0 || strcmp(w->section, "pool") == 0 ||
                                 strcmp(w->section, "real") == 0 || strcmp(w->section, "virtual") == 0 ||
                                 strcmp(w->section, "realserver") == 0;

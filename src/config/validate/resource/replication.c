@@ -76,14 +76,14 @@ static void validate_nodes(struct config_tree *t, const struct config *c, const 
                         t, copy->place,
                         "%s %s has only one node, so its data is not replicated; add a second node to the group's 'nodes' setting",
                         kind, copy->name);
-        if (copy->kind == RESOURCE_MARIADB &&
+        if (resource_kind_is_semisync(copy->kind) &&
             g->node_count > MARIADB_SYNC_NODES + config_as_database(copy)->replica_count)
                 config_warning(t, copy->place,
-                               "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
+                               "%s %s: a write is acknowledged once two of the %zu nodes have it: the "
                                "primary and one synchronous replica. The other replicas are asynchronous. If "
                                "either of the two nodes fails, haven makes another replica synchronous. No "
                                "action is needed",
-                               copy->name, g->node_count);
+                               kind, copy->name, g->node_count);
 }
 
 static void validate_tls(struct config_tree *t, const struct config_resource *copy)
@@ -144,12 +144,13 @@ static bool is_same_directory(const char *a, const char *b)
         return a[strspn(a, "/")] == '\0' && b[strspn(b, "/")] == '\0';
 }
 
-/* Returns true if two MariaDB servers have no `port` setting and would read their port from the same
+/* Returns true if two MariaDB or MySQL servers have no `port` setting and would read their port from the same
  * configuration file. */
 static bool has_same_implicit_port(const struct config_resource *a, const struct config_resource *b)
 {
-        return a->kind == RESOURCE_MARIADB && b->kind == RESOURCE_MARIADB && !a->database.port &&
-               !b->database.port && strcmp(a->database.config_file, b->database.config_file) == 0;
+        return resource_kind_is_semisync(a->kind) && resource_kind_is_semisync(b->kind) &&
+               !a->database.port && !b->database.port &&
+               strcmp(a->database.config_file, b->database.config_file) == 0;
 }
 
 static void report_resource_conflict(struct config_tree *t, const struct config_group *g,
@@ -176,9 +177,9 @@ static void report_resource_conflict(struct config_tree *t, const struct config_
                              config_resource_type_name(other->kind), other->name, place);
         else if (has_same_implicit_port(copy, other))
                 config_error(t, copy->place,
-                             "mariadb %s would use the same port as mariadb %s on %s; set port = 3307 or "
+                             "%s %s would use the same port as %s %s on %s; set port = 3307 or "
                              "another free port",
-                             copy->name, other->name, place);
+                             kind, copy->name, config_resource_type_name(other->kind), other->name, place);
 }
 
 /* Returns true if the systemd unit would also start the database server. The test is based on the unit names
@@ -188,7 +189,8 @@ static bool systemd_unit_starts_database(const char *unit, const struct config_r
         static const char *const mariadb[] = {"mariadb.service", "mysql.service", "mysqld.service"};
         char version[16], name[64], own[128];
 
-        for (size_t i = 0; copy->kind == RESOURCE_MARIADB && i < sizeof(mariadb) / sizeof(mariadb[0]); i++)
+        for (size_t i = 0; resource_kind_is_semisync(copy->kind) && i < sizeof(mariadb) / sizeof(mariadb[0]);
+             i++)
                 if (strcmp(unit, mariadb[i]) == 0)
                         return true;
         if (copy->kind != RESOURCE_POSTGRESQL)

@@ -177,7 +177,7 @@ static int resolve_target_node(const struct core *core, const struct request *r,
         const struct config_group *g = &core->config->group[group];
         const char *name = core->config->node[node].name;
         if (!config_replicated_resource(g) || config_replicated_resource(g)->kind == RESOURCE_DRBD)
-                text_format(text, size, "group %s has no postgresql or mariadb section", g->name);
+                text_format(text, size, "group %s has no postgresql, mariadb or mysql section", g->name);
         else if (!memchr(g->node, node, g->node_count))
                 text_format(text, size, "%s is not a node of group %s", name, g->name);
         else if (data_operation_from_name(r->operation) == DATA_OP_COUNT)

@@ -266,8 +266,9 @@ static void fill_replica_lag(const struct core *core, int group, int node, uint6
                         own->status.replica[node].stream != DATA_STREAM_DISCONNECTED;
         /* A MariaDB primary knows what a replica has received, but not how much of it the replica has
          * applied. While such a replica is still applying changes, use the reported log positions instead. */
-        bool unapplied = reported && own->status.replica[node].behind_seconds > 0 &&
-                         config_replicated_resource(&core->config->group[group])->kind == RESOURCE_MARIADB;
+        bool unapplied =
+                reported && own->status.replica[node].behind_seconds > 0 &&
+                resource_kind_is_semisync(config_replicated_resource(&core->config->group[group])->kind);
 
         c->behind = reported && !unapplied ? (int64_t)own->status.replica[node].behind_bytes
                     : c->position > 0 && primary_position > 0

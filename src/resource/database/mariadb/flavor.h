@@ -48,6 +48,9 @@ struct maria_flavor {
         unsigned bind_list_version; /* The first version that can listen on a list of addresses. */
         const char *shutdown_file;  /* An entry of the data directory that each clean shutdown modifies. */
         bool needs_own_tmpdir;      /* A starting server deletes the temporary files of other servers. */
+        /* The files in the data directory that a running server may have locked; ends with NULL. */
+        const char *const *locked_files;
+        bool may_lose_locks; /* With some options, a running server holds none of those locks. */
         /* Returns true for a file in the data directory that belongs to the node and not to the data, and so
          * stays when the data is replaced. May be NULL. */
         bool (*is_node_file)(const char *name);

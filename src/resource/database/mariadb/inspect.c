@@ -2,6 +2,7 @@
  * role and position, and which replica acknowledges commits. */
 #include "resource/database/mariadb/mariadb.h"
 
+#include "base/file.h"
 #include "base/text.h"
 #include "resource/database/mariadb/outside_run.h"
 #include "resource/database/mariadb/replication/fetch.h"
@@ -31,13 +32,12 @@
 
 pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
 {
-        static const char *const files[] = {"ibdata1", "aria_log_control"};
         char path[DATA_PATH_SIZE + 32];
 
-        for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+        for (const char *const *file = maria_flavor.locked_files; *file != NULL; file++) {
                 struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
-                text_format(path, sizeof(path), "%s/%s", data, files[i]);
+                text_format(path, sizeof(path), "%s/%s", data, *file);
                 int fd = open(path, O_RDWR | O_CLOEXEC);
                 if (fd == -1)
                         continue;
@@ -66,6 +66,16 @@ static bool process_has_argument(pid_t pid, const char *argument)
                 if (strcmp(at, argument) == 0)
                         return true;
         return false;
+}
+
+/* Returns the server that haven has started, according to its PID file, or 0. */
+static pid_t find_server_by_pid_file(const struct data_settings *s)
+{
+        char option[DATA_PATH_SIZE + 32], text[24] = "";
+
+        text_format(option, sizeof(option), "--pid-file=%s/haven.pid", s->data);
+        pid_t pid = file_read(strchr(option, '=') + 1, text, sizeof(text) - 1) > 0 ? atoi(text) : 0;
+        return pid > 0 && process_has_argument(pid, option) ? pid : 0;
 }
 
 bool maria_query_variables(struct data_context *d)
@@ -519,6 +529,8 @@ void maria_inspect(struct data_context *d)
         /* The server may not have taken its file locks yet, or may have released them already. */
         if (m->state.pid <= 0 && !m->state.in_other_namespace)
                 m->state.pid = d->server.pid != 0 ? d->server.pid : find_lingering_server(d);
+        if (m->state.pid <= 0 && !m->state.in_other_namespace && maria_flavor.may_lose_locks)
+                m->state.pid = find_server_by_pid_file(&d->settings);
         watch_server_exit(d);
         d->observed.role = DATA_ROLE_DOWN;
         if (m->state.pid > 0) {

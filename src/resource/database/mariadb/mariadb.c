@@ -27,7 +27,7 @@ static bool accept_installation(const struct data_settings *s, const char *serve
                                 unsigned version, char why[static DATA_TEXT_SIZE])
 {
         static const char remedy[] =
-                "the mariadb section supports only MariaDB; run MySQL and Percona Server with the OCF agent heartbeat:mysql instead (see haven-agents(5))";
+                "the mariadb section supports only MariaDB; use a mysql section for MySQL 8.0 and 8.4, and otherwise the OCF agent heartbeat:mysql (see haven-agents(5))";
         char path[DATA_PATH_SIZE + 16];
 
         text_format(path, sizeof(path), "%s/mysql.ibd", s->data);
@@ -77,6 +77,7 @@ const struct maria_flavor maria_flavor = {
         .bind_list_version = 101100,
         .shutdown_file = "aria_log_control",
         .needs_own_tmpdir = true,
+        .locked_files = (const char *const[]){"ibdata1", "aria_log_control", NULL},
         .find_nontransactional_tables = maria_find_nontransactional_tables,
         .build_validation_command = maria_build_validation_command,
         .kill_completes_commit = true,

@@ -17,7 +17,7 @@ struct data_helper_callbacks {
 };
 
 /* Creates the object that supervises haven-data, and starts haven-data in the next iteration of the event
- * loop. `engine` is "postgresql", "mariadb" or "drbd". `cgroup` is the server's cgroup, or "" for none.
+ * loop. `engine` is "postgresql", "mariadb", "mysql" or "drbd". `cgroup` is the server's cgroup, or "" for none.
  * `events` must remain valid as long as the object exists. Returns NULL if memory runs out. */
 struct data_helper *data_helper_new(struct resource_context *world, const char *engine, const char *cgroup,
                                     const struct data_settings *settings,

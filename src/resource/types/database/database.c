@@ -1,4 +1,4 @@
-/* The resource types `postgresql`, `mariadb` and `drbd`: replicated data, of which each node of the group has
+/* The resource types `postgresql`, `mariadb`, `mysql` and `drbd`: replicated data, of which each node of the group has
  * a copy.
  *
  * haven-data (src/resource/database) manages the server on every node of the group for as long as havend
@@ -689,4 +689,5 @@ const struct replica_view *resource_get_replica_view(const struct resource *r)
 
 const struct resource_ops resource_ops_postgresql = DATABASE_RESOURCE_OPS("postgresql");
 const struct resource_ops resource_ops_mariadb = DATABASE_RESOURCE_OPS("mariadb");
+const struct resource_ops resource_ops_mysql = DATABASE_RESOURCE_OPS("mysql");
 const struct resource_ops resource_ops_drbd = DATABASE_RESOURCE_OPS("drbd");

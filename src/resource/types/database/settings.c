@@ -1,4 +1,4 @@
-/* The settings and the descriptors of the resource types `postgresql` and `mariadb`, which differ only in
+/* The settings and the descriptors of the resource types `postgresql`, `mariadb` and `mysql`, which differ only in
  * their default user. See config/resource_type.h. */
 #include "base/text.h"
 #include "config/resource/replicas.h"
@@ -63,6 +63,11 @@ static const struct config_setting mariadb_settings[] = {
         REPLICA_SETTINGS("mariadb"),
 };
 
+static const struct config_setting mysql_settings[] = {
+        DATABASE_SETTINGS("mysql", "mysql"),
+        REPLICA_SETTINGS("mysql"),
+};
+
 static void data_directory(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE])
 {
         text_copy(path, RESOURCE_PATH_SIZE, r->database.data);
@@ -97,6 +102,18 @@ const struct resource_type resource_type_mariadb = {
         .name = "mariadb",
         .settings = mariadb_settings,
         .setting_count = ARRAY_SIZE(mariadb_settings),
+        .data_directory = data_directory,
+        .same_instance = same_instance,
+        .same_server = same_server,
+        .freeze = FREEZE_NOT_NEEDED,
+        .is_replicated = true,
+        .ignores_addresses = true,
+};
+
+const struct resource_type resource_type_mysql = {
+        .name = "mysql",
+        .settings = mysql_settings,
+        .setting_count = ARRAY_SIZE(mysql_settings),
         .data_directory = data_directory,
         .same_instance = same_instance,
         .same_server = same_server,

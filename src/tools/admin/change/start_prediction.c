@@ -140,7 +140,7 @@ static bool find_wrong_database_setting(const struct config_resource *r, const s
 {
         const struct config_resource *was = config_replicated_resource(old);
 
-        if ((r->kind != RESOURCE_POSTGRESQL && r->kind != RESOURCE_MARIADB) || !was || was->kind != r->kind)
+        if (!resource_kind_is_database(r->kind) || !was || was->kind != r->kind)
                 return false;
         const struct config_database_resource *now = config_as_database(r), *before = config_as_database(was);
         if (is_new_missing_path(now->data, before->data, text) ||

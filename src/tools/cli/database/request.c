@@ -208,7 +208,7 @@ bool cli_db_fetch_group_status(struct cli_db_context *run, struct database_group
         if (answer && ret_group->node_count == 0)
                 cli_db_fail(
                         run, "",
-                        "there is no group of this name with a postgresql or mariadb section; 'haven status' lists the groups");
+                        "there is no group of this name with a postgresql, mariadb or mysql section; 'haven status' lists the groups");
         json_decref(answer);
         return ret_group->node_count > 0;
 }

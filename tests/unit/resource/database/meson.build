@@ -33,5 +33,8 @@ if mariadb.found()
                                   '../../../../src/resource/database/mariadb/directory.c', '../../../../src/resource/database/mariadb/table_scan.c',
                                   dependencies: [data_ipc, cmocka]))
 endif
+test('data-mysql', executable('test-data-mysql', 'mysql_test.c', '../../../../src/resource/database/mysql/binlog.c', '../../../../src/resource/database/mysql/gtid.c',
+                              '../../../../src/resource/database/mysql/persisted.c', '../../../../src/resource/database/mysql/table_scan.c',
+                              '../../../../src/resource/database/mariadb/directory.c', dependencies: [data_ipc, cmocka]))
 test('data-drbd', executable('test-data-drbd', 'drbd_test.c', '../../../../src/resource/database/drbd/resource_file.c', '../../../../src/resource/database/drbd/snapshot.c', '../../../../src/resource/database/drbd/plan.c', '../../../../src/resource/database/drbd/parse_state.c',
                              '../../../../src/resource/database/drbd/lvm_volume.c', dependencies: [data_ipc, cmocka]))

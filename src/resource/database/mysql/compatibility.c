@@ -1,0 +1,235 @@
+/* Decides whether haven may take control of a MySQL server, and describes for `haven check` what it would change. */
+#include "resource/database/mariadb/config/compatibility.h"
+#include "resource/database/mariadb/config/network.h"
+#include "resource/database/mariadb/config/validate.h"
+#include "resource/database/mysql/mysqld.h"
+#include "resource/database/mysql/persisted.h"
+#include "resource/database/mysql/table_scan.h"
+
+#include "base/text.h"
+#include "resource/database/error_text.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define CONFLICTS_MAX 16
+/* The first release that can execute DDL statements during a full copy, and has the present names of the plugins. */
+#define VERSION_MIN 80027
+
+struct conflict_list {
+        size_t count;
+        char text[CONFLICTS_MAX][DATA_TEXT_SIZE];
+};
+
+static char *add_conflict(struct conflict_list *o)
+{
+        return o->text[o->count < CONFLICTS_MAX ? o->count++ : CONFLICTS_MAX - 1];
+}
+
+static bool has_data_file(const struct data_settings *s, const char *name)
+{
+        char path[MARIA_PATH_SIZE];
+
+        text_format(path, sizeof(path), "%s/%s", s->data, name);
+        return access(path, F_OK) == 0;
+}
+
+/* MySQL would convert the data of an older release at once, and irreversibly. */
+static bool has_data_of_other_server(const struct data_settings *s, char why[static DATA_TEXT_SIZE])
+{
+        if (has_data_file(s, "aria_log_control"))
+                text_format(why, DATA_TEXT_SIZE,
+                            "%s is a data directory of MariaDB; use a mariadb section instead", s->data);
+        else if (has_data_file(s, "mysql/user.frm"))
+                text_format(why, DATA_TEXT_SIZE,
+                            "%s is a data directory of MySQL 5; upgrade it to MySQL 8 first", s->data);
+        else
+                return false;
+        return true;
+}
+
+bool mysqld_accept_installation(const struct data_settings *s, const char *server, const char *banner,
+                                unsigned version, char why[static DATA_TEXT_SIZE])
+{
+        if (strstr(banner, "MariaDB") != NULL)
+                text_format(why, DATA_TEXT_SIZE, "%s is MariaDB; use a mariadb section instead", server);
+        else if (version < VERSION_MIN || (version / 100 != 800 && version / 100 != 804))
+                text_format(why, DATA_TEXT_SIZE,
+                            "%s is MySQL %u.%u.%u, but haven supports only MySQL 8.0 from 8.0.27 on, and 8.4",
+                            server, version / 10000, version / 100 % 100, version % 100);
+        else
+                return !has_data_of_other_server(s, why);
+        return false;
+}
+
+static bool has_only_innodb_tables(const struct data_settings *s, char why[static DATA_TEXT_SIZE])
+{
+        struct maria_table_counts tables;
+        char names[240];
+        int r = mysqld_find_nontransactional_tables(s->data, &tables, names, sizeof(names));
+
+        if (tables.on_disk > 0)
+                text_format(
+                        why, DATA_TEXT_SIZE,
+                        "tables that do not use InnoDB are not supported, because a replica would get them without their rows: %s; convert them with ALTER TABLE ... ENGINE=InnoDB",
+                        names);
+        else if (r != 0 && r != -ENOENT)
+                text_format(why, DATA_TEXT_SIZE, "cannot search %s for tables that do not use InnoDB: %s",
+                            s->data, data_error_text(-r));
+        else
+                return true;
+        return false;
+}
+
+bool mysqld_accept_restored_data(struct data_context *d)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+        char why[DATA_TEXT_SIZE];
+
+        if (has_data_of_other_server(&d->settings, why) || !has_only_innodb_tables(&d->settings, why)) {
+                data_set_status(d, "%s", why);
+                return false;
+        }
+        y->executed_known = false;
+        return true;
+}
+
+static bool is_option_on(const struct maria_file_options *file, const char *name)
+{
+        const char *value = maria_option_value(file, name);
+
+        return value != NULL && maria_value_is_on(value);
+}
+
+/* Returns why haven cannot work with the option, or NULL. */
+static const char *find_objection(const struct maria_file_options *file, const char *name, const char *value)
+{
+        static const char *const switches[][2] = {
+                {"skip-grant-tables", "haven needs accounts for replication"},
+                {"innodb-read-only", "the server could neither replicate nor accept writes"},
+                {"transaction-read-only", "clients could not write to the primary"},
+                {"skip-ssl", "replication needs TLS"},
+                {"disable-ssl", "replication needs TLS"},
+        };
+        bool loads = strncmp(name, "plugin-load", strlen("plugin-load")) == 0;
+
+        for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
+                if (strcmp(name, switches[i][0]) == 0 && is_option_on(file, name))
+                        return switches[i][1];
+        if ((strcmp(name, "ssl") == 0 && !is_option_on(file, name)) ||
+            (strcmp(name, "tls-version") == 0 && value[0] == '\0'))
+                return "replication needs TLS";
+        if (strcmp(name, "innodb-force-recovery") == 0 && atoi(maria_option_value(file, name)) > 0)
+                return "it prevents crash recovery";
+        if (strcmp(name, "innodb-directories") == 0)
+                return "a replica receives only the files in the data directory";
+        if (strcmp(name, "default-storage-engine") == 0 &&
+            strcasecmp(maria_option_value(file, name), "InnoDB") != 0)
+                return "only InnoDB tables can be replicated without loss";
+        if (strncmp(name, "group-replication", strlen("group-replication")) == 0 ||
+            (loads && strstr(value, "group_replication") != NULL))
+                return "Group Replication manages replication itself";
+        if (strstr(name, "semi-sync-master") != NULL || strstr(name, "semi-sync-slave") != NULL ||
+            (loads && (strstr(value, "semisync_master") != NULL || strstr(value, "semisync_slave") != NULL)))
+                return "haven loads the plugins semisync_source and semisync_replica, which exclude their predecessors";
+        return NULL;
+}
+
+static void find_network_conflicts(const struct data_settings *s, struct conflict_list *o)
+{
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
+                if (strchr(s->node[i].address, ':') != NULL) {
+                        text_format(
+                                add_conflict(o), DATA_TEXT_SIZE,
+                                "the first address of node %s is an IPv6 address, which the clone plugin cannot connect to; list an IPv4 address first",
+                                s->node[i].name);
+                        break;
+                }
+        if (s->tls == DATA_TLS_VERIFY && access(s->ca, R_OK) == -1)
+                text_format(add_conflict(o), DATA_TEXT_SIZE,
+                            "user %s cannot read the replication-ca file %s: %s", s->user, s->ca,
+                            data_error_text(errno));
+}
+
+static void find_conflicts(struct data_context *d, const struct maria_file_options *file,
+                           struct conflict_list *o)
+{
+        const struct maria_config *c = &maria_get_engine(d)->config;
+        char why[DATA_TEXT_SIZE];
+
+        for (size_t i = 0; i < file->count; i++) {
+                const struct maria_file_option *each = &file->option[i];
+                const char *objection = find_objection(file, each->name, each->value);
+
+                if (objection != NULL)
+                        text_format(add_conflict(o), DATA_TEXT_SIZE,
+                                    "%s = %s is not supported, because %s; remove that option", each->name,
+                                    each->value, objection);
+        }
+        if (c->external_data_option[0] != '\0')
+                text_format(
+                        add_conflict(o), DATA_TEXT_SIZE,
+                        "%s is not supported, because a replica receives only the files in the data directory %s; move the files into the data directory, and remove that option",
+                        c->external_data_option, d->settings.data);
+        if (!maria_validate_options(d, why))
+                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
+        if (!has_only_innodb_tables(&d->settings, why))
+                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
+        find_network_conflicts(&d->settings, o);
+}
+
+bool mysqld_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE])
+{
+        struct maria_file_options file;
+        struct conflict_list o = {0};
+
+        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0)
+                return false;
+        find_conflicts(d, &file, &o);
+        maria_options_free(&file);
+        text_copy(why, DATA_TEXT_SIZE, o.text[0]);
+        return o.count == 0;
+}
+
+static void print_changes_besides_options(struct data_context *d)
+{
+        static struct maria_cmdline o;
+        struct mysqld_persisted persisted;
+        char path[MARIA_PATH_SIZE];
+
+        mysqld_build_command_line(d, &o, false, false);
+        text_format(path, sizeof(path), "%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
+        if (mysqld_persisted_examine(path, o.argv + 1, false, &persisted) == 0 &&
+            persisted.overriding[0] != '\0')
+                printf("haven removes these variables from %s, because they would override its options: %s\n",
+                       path, text_sanitize(persisted.overriding));
+        printf("haven removes the server's own replication settings (CHANGE REPLICATION SOURCE), if it has any\n");
+        printf("haven creates the accounts " MARIA_SYNC_USER_PREFIX "NODE, " MARIA_ASYNC_USER_PREFIX
+               "NODE and " MYSQLD_CLONE_USER
+               " (only the nodes can use them), and the account '%s'@'localhost' if it does not exist\n",
+               d->settings.user);
+}
+
+/* The options that haven overrides are not listed for a server that haven already controls. */
+void mysqld_print_compatibility(struct data_context *d)
+{
+        struct maria_file_options file;
+        struct conflict_list o = {0};
+        char why[DATA_TEXT_SIZE];
+
+        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0) {
+                printf("incompatible: %s\n", why);
+                return;
+        }
+        find_conflicts(d, &file, &o);
+        for (size_t i = 0; i < o.count; i++)
+                printf("incompatible: %s\n", text_sanitize(o.text[i]));
+        maria_get_engine(d)->may_try = o.count == 0;
+        maria_print_ignored_unit_options();
+        if (!maria_data_belongs_to_group(&d->settings)) {
+                maria_print_overrides(d, &file);
+                print_changes_besides_options(d);
+        }
+        maria_options_free(&file);
+}

@@ -1,0 +1,184 @@
+/* Reads the variables, the GTID sets and the replication state of the local MySQL server, for maria_inspect(). */
+#include "resource/database/mysql/mysqld.h"
+
+#include "base/text.h"
+#include "resource/database/replace_data.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+struct gtid_set mysqld_position_of(const struct mysqld_gtids *s)
+{
+        return (struct gtid_set){.count = 1, .entry[0].sequence = mysqld_gtids_size(s)};
+}
+
+/* The position is only reported. It is checked once the server runs, which precedes any promotion. */
+void mysqld_read_on_disk_state(struct data_context *d)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+        char path[MARIA_PATH_SIZE];
+
+        text_format(path, sizeof(path), "%s/ibtmp1", d->settings.data); /* A clean shutdown deletes it. */
+        y->base.unclean_shutdown = access(path, F_OK) == 0 || errno != ENOENT;
+        y->base.on_disk_known = false;
+        y->base.on_disk_position =
+                y->executed_known ? mysqld_position_of(&y->executed) : (struct gtid_set){0};
+}
+
+static bool add_gtids(struct maria_engine *m, struct mysqld_gtids *s, const char *text)
+{
+        if (mysqld_gtids_add_text(s, text))
+                return true;
+        text_format(m->sql_error, sizeof(m->sql_error), "cannot parse the GTID set %.200s", text);
+        text_sanitize(m->sql_error);
+        return false;
+}
+
+static bool is_true(MYSQL_RES *result, MYSQL_ROW row, const char *column)
+{
+        return atoi(maria_column_value(result, row, column)) != 0;
+}
+
+static bool store_variables(struct mysqld_engine *y, MYSQL_RES *result, MYSQL_ROW row)
+{
+        struct maria_server_state *now = &y->base.state;
+
+        now->read_only = is_true(result, row, "read_only");
+        now->is_primary = !now->read_only;
+        y->super_read_only = is_true(result, row, "super");
+        now->semisync_enabled = is_true(result, row, "enabled");
+        now->semisync_enforced = is_true(result, row, "endless");
+        text_copy(now->changed_variable, sizeof(now->changed_variable),
+                  maria_column_value(result, row, "changed"));
+        mysqld_gtids_clear(&y->executed);
+        y->executed_known = add_gtids(&y->base, &y->executed, maria_column_value(result, row, "executed"));
+        now->binlog_pos = now->current_pos = mysqld_position_of(&y->executed);
+        return y->executed_known;
+}
+
+bool mysqld_query_variables(struct data_context *d)
+{
+        /* A server that haven has not started may lack the plugins. */
+        static const char managed[] =
+                ", @@global.rpl_semi_sync_source_enabled as enabled, @@global.rpl_semi_sync_source_wait_no_replica = 1 and"
+                " @@global.rpl_semi_sync_source_wait_point = 'AFTER_SYNC' and"
+                " @@global.rpl_semi_sync_source_timeout > 1000000000000 as endless,"
+                " case when @@global.sync_binlog <> 1 then 'sync_binlog'"
+                " when @@global.innodb_flush_log_at_trx_commit <> 1 then 'innodb_flush_log_at_trx_commit'"
+                " when @@global.binlog_format <> 'ROW' then 'binlog_format'"
+                " when @@global.replica_exec_mode <> 'STRICT' then 'replica_exec_mode' end as changed";
+        struct mysqld_engine *y = mysqld_get_engine(d);
+        MYSQL_RES *result =
+                maria_query(&y->base,
+                            "select @@global.read_only as read_only, @@global.super_read_only as super,"
+                            " @@global.gtid_executed as executed%s",
+                            y->base.state.managed ? managed : "");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        bool good = row != NULL && store_variables(y, result, row);
+
+        mysql_free_result(result);
+        return good;
+}
+
+MYSQL_ROW mysqld_find_default_channel(MYSQL_RES *result)
+{
+        MYSQL_ROW row;
+
+        while ((row = mysql_fetch_row(result)) != NULL &&
+               maria_column_value(result, row, "Channel_Name")[0] != '\0')
+                ;
+        return row;
+}
+
+static const char *find_replication_filter(MYSQL_RES *result, MYSQL_ROW row)
+{
+        static const char *const filters[] = {"replicate_do_db",         "replicate_ignore_db",
+                                              "replicate_do_table",      "replicate_ignore_table",
+                                              "replicate_wild_do_table", "replicate_wild_ignore_table",
+                                              "replicate_rewrite_db"};
+
+        for (size_t i = 0; i < ARRAY_SIZE(filters); i++)
+                if (maria_column_value(result, row, filters[i])[0] != '\0')
+                        return filters[i];
+        return NULL;
+}
+
+static void parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_slave_status *s)
+{
+        const char *io = maria_column_value(result, row, "Replica_IO_Running");
+
+        text_copy(s->host, sizeof(s->host), maria_column_value(result, row, "Source_Host"));
+        text_copy(s->user, sizeof(s->user), maria_column_value(result, row, "Source_User"));
+        text_copy(s->ca, sizeof(s->ca), maria_column_value(result, row, "Source_SSL_CA_File"));
+        s->port = (uint16_t)atoi(maria_column_value(result, row, "Source_Port"));
+        s->configured = true;
+        s->uses_gtid = is_true(result, row, "Auto_Position");
+        s->uses_tls = strcmp(maria_column_value(result, row, "Source_SSL_Allowed"), "Yes") == 0;
+        s->verifies_cert =
+                strcmp(maria_column_value(result, row, "Source_SSL_Verify_Server_Cert"), "Yes") == 0;
+        s->io_running = strcmp(io, "No") != 0;
+        s->io_connected = strcmp(io, "Yes") == 0;
+        s->sql_running = strcmp(maria_column_value(result, row, "Replica_SQL_Running"), "Yes") == 0;
+        s->drained = strstr(maria_column_value(result, row, "Replica_SQL_Running_State"),
+                            "has read all relay log") != NULL;
+        s->io_error = (unsigned)atoi(maria_column_value(result, row, "Last_IO_Errno"));
+        s->sql_error = (unsigned)atoi(maria_column_value(result, row, "Last_SQL_Errno"));
+        text_copy(s->io_error_text, sizeof(s->io_error_text),
+                  maria_column_value(result, row, "Last_IO_Error"));
+        text_copy(s->sql_error_text, sizeof(s->sql_error_text),
+                  maria_column_value(result, row, "Last_SQL_Error"));
+        text_sanitize(s->io_error_text);
+        text_sanitize(s->sql_error_text);
+        s->filter = find_replication_filter(result, row);
+        s->behind_seconds = (uint32_t)atoi(maria_column_value(result, row, "Seconds_Behind_Source"));
+        s->delay = (uint32_t)atoi(maria_column_value(result, row, "SQL_Delay"));
+}
+
+/* RESET REPLICA deletes the relay log, and so does CHANGE REPLICATION SOURCE while both threads are stopped. The
+ * replica may then lack transactions that it has acknowledged (replication rule K7), even if no inspection saw them. */
+static bool detect_lost_transactions(struct data_context *d, const struct mysqld_gtids *retrieved)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+        bool deleted = y->relay.retrieved_pid == y->base.state.pid &&
+                       !mysqld_gtids_include(retrieved, &y->relay.retrieved);
+
+        if (!d->persistent.unproven && (deleted || !mysqld_gtids_include(&y->received, &y->promised))) {
+                if (!data_replacement_invalidate(d))
+                        return false;
+                data_log_event(
+                        d,
+                        "this replica might have lost transactions that it had received, so it cannot be promoted until it has caught up");
+        }
+        mysqld_gtids_copy(&y->promised, &y->received);
+        mysqld_gtids_copy(&y->relay.retrieved, retrieved);
+        y->relay.retrieved_pid = y->base.state.pid;
+        return true;
+}
+
+/* The status is read after `executed`, so `received` has everything that either of them had at any time before. */
+bool mysqld_query_replication(struct data_context *d)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+        struct maria_engine *m = &y->base;
+        MYSQL_RES *result = maria_query(m, "show replica status");
+
+        if (result == NULL)
+                return false;
+        MYSQL_ROW row = mysqld_find_default_channel(result);
+        m->state.slave = (struct maria_slave_status){0};
+        mysqld_gtids_copy(&y->received, &y->executed);
+        if (row != NULL)
+                parse_replica_status(result, row, &m->state.slave);
+        const char *text = row == NULL ? "" : maria_column_value(result, row, "Retrieved_Gtid_Set");
+        struct mysqld_gtids retrieved = {0};
+        bool good = add_gtids(m, &retrieved, text) && add_gtids(m, &y->received, text) &&
+                    detect_lost_transactions(d, &retrieved);
+        mysqld_gtids_clear(&retrieved);
+        mysql_free_result(result);
+        m->state.slave.received = mysqld_position_of(&y->received);
+        if (m->state.slave.sql_running)
+                y->relay.readable_pid = m->state.pid;
+        return good;
+}

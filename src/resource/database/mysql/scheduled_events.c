@@ -1,0 +1,69 @@
+/* Ensures that scheduled statements (CREATE EVENT) run on the primary, and only there.
+ *
+ * MySQL marks each replicated event as disabled on a replica, and so loses track of which events an administrator
+ * disabled. A replica therefore keeps the primary's list of those in a file. */
+#include "resource/database/mysql/mysqld.h"
+#include "resource/database/mysql/persisted.h"
+
+#include "base/file.h"
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define DISABLED_EVENTS_FILE "disabled-events" /* In MARIA_PRIVATE_DIR; has no newline. */
+
+/* Returns the saved list, which the caller must free, or NULL if it is empty. */
+static char *read_disabled_events(const struct data_settings *s)
+{
+        char path[MARIA_PATH_SIZE], *list = NULL;
+        size_t size = 0;
+        FILE *file = fopen(maria_private_path(s, DISABLED_EVENTS_FILE, path), "re");
+
+        if (file == NULL)
+                return NULL;
+        if (getline(&list, &size, file) <= 0) {
+                free(list);
+                list = NULL;
+        }
+        fclose(file);
+        return list;
+}
+
+/* After a failure, the next response of the primary causes another attempt. */
+void mysqld_events_save_disabled(struct data_context *d, const char *list)
+{
+        char path[MARIA_PATH_SIZE], *saved = read_disabled_events(&d->settings);
+
+        if (strcmp(saved == NULL ? "" : saved, list) != 0)
+                (void)file_replace(maria_private_path(&d->settings, DISABLED_EVENTS_FILE, path), list,
+                                   strlen(list), 0600);
+        free(saved);
+}
+
+static bool is_scheduler_wanted(struct data_context *d)
+{
+        struct mysqld_persisted persisted;
+        char path[MARIA_PATH_SIZE];
+
+        text_format(path, sizeof(path), "%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
+        (void)mysqld_persisted_examine(path, (char *[]){NULL}, false, &persisted);
+        return maria_get_engine(d)->config.event_scheduler && !persisted.disables_events;
+}
+
+void mysqld_events_enable(struct data_context *d)
+{
+        char *disabled = read_disabled_events(&d->settings);
+        MYSQL_RES *result = maria_query(
+                maria_get_engine(d),
+                "select event_schema, event_name, definer, concat(hex(event_schema), '.', hex(event_name))"
+                " from information_schema.events where status not in ('ENABLED', 'DISABLED')");
+
+        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+                if (disabled == NULL || !text_list_contains(disabled, row[3]))
+                        maria_event_enable(d, row);
+        mysql_free_result(result);
+        free(disabled);
+        if (is_scheduler_wanted(d) && maria_connect(d))
+                maria_events_start_scheduler(d);
+}

@@ -1,0 +1,200 @@
+/* Prepares the start of the MySQL server, and each new server process. mariadb/server.c starts and stops it. */
+#include "resource/database/mariadb/replication/binlog.h"
+#include "resource/database/mysql/mysqld.h"
+#include "resource/database/mysql/persisted.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "resource/database/error_text.h"
+#include "resource/database/unit.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FAILED_STARTS_BEFORE_COPY 2
+#define ERROR_LOCK_WAIT_TIMEOUT   1205
+
+enum data_step_result mysqld_report_failure(struct data_context *d, const char *action)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+
+        y->timed_out = y->base.sql == NULL || y->base.sql_code == ERROR_LOCK_WAIT_TIMEOUT;
+        data_set_status(d, "cannot %s: %s", action, y->base.sql_error);
+        return y->timed_out ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+}
+
+/* The clone plugin copies neither the certificates and keys nor the persisted variables. */
+bool mysqld_is_node_file(const char *name)
+{
+        const char *extension = strrchr(name, '.');
+
+        return strcmp(name, MYSQLD_PERSISTED_FILE) == 0 ||
+               (extension != NULL && strcmp(extension, ".pem") == 0);
+}
+
+static bool remove_overriding_variables(struct data_context *d)
+{
+        static struct maria_cmdline o;
+        struct mysqld_persisted persisted;
+        char path[MARIA_PATH_SIZE];
+
+        mysqld_build_command_line(d, &o, false, false);
+        text_format(path, sizeof(path), "%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
+        int r = mysqld_persisted_examine(path, o.argv + 1, true, &persisted);
+        if (r != 0)
+                data_set_status(d, "cannot start the server: cannot check the persisted variables in %s: %s",
+                                path, data_error_text(-r));
+        else if (persisted.overriding[0] != '\0')
+                data_log_event(
+                        d, "removed these variables from %s, because they would override haven's options: %s",
+                        path, persisted.overriding);
+        return r == 0;
+}
+
+/* Returns the environment entry that lets the server listen on a virtual IP that another node has. */
+static char *preload_freebind(void)
+{
+        static char entry[3 * DATA_PATH_SIZE];
+        const char *others = data_unit_getenv("LD_PRELOAD");
+        char self[DATA_PATH_SIZE] = "";
+        const char *slash =
+                readlink("/proc/self/exe", self, sizeof(self) - 1) > 0 ? strrchr(self, '/') : NULL;
+
+        if (slash == NULL)
+                return NULL;
+        text_format(entry, sizeof(entry), "LD_PRELOAD=%.*s/haven-freebind.so %s", (int)(slash - self), self,
+                    others != NULL ? others : "");
+        return entry;
+}
+
+/* Crash recovery commits the transactions at the end of the binary log without syncing them. A power failure could then
+ * leave the log without transactions that the tables have. */
+static void sync_last_binlog(const struct maria_config *c)
+{
+        char path[BINLOG_PATH_SIZE];
+        int fd = binlog_find_newest(c->log_index, c->log_bin, path) == 0 ? open(path, O_RDONLY | O_CLOEXEC)
+                                                                         : -1;
+
+        if (fd == -1)
+                return;
+        (void)fsync(fd);
+        close(fd);
+}
+
+bool mysqld_prepare_start(struct data_context *d, char **ret_environment)
+{
+        char path[MARIA_PATH_SIZE];
+
+        /* Data that haven has not used yet lacks its account. This saves a second start. */
+        maria_get_engine(d)->account_missing |= !maria_data_belongs_to_group(&d->settings);
+        (void)mkdir(maria_private_path(&d->settings, "", path), 0700);
+        sync_last_binlog(&maria_get_engine(d)->config);
+        *ret_environment = preload_freebind();
+        return remove_overriding_variables(d);
+}
+
+/* As with the distributions' packages, root logs in through the Unix socket, without a password. */
+bool mysqld_start_creation(struct data_context *d, const char *directory)
+{
+        static const char statements[] =
+                "insert into mysql.plugin values ('auth_socket', 'auth_socket.so');\n"
+                "update mysql.user set plugin = 'auth_socket', authentication_string = '', password_expired = 'N' where user = 'root';\n";
+        static struct maria_cmdline o;
+        char path[MARIA_PATH_SIZE];
+        int r = file_replace(maria_private_path(&d->settings, "create.sql", path), statements,
+                             strlen(statements), 0600);
+
+        if (r != 0) {
+                data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
+                return false;
+        }
+        o.argc = o.used = 0;
+        if (!mysqld_add_scratch_command(d, &o, directory))
+                return false;
+        maria_cmdline_add(&o, "--initialize");
+        maria_cmdline_add(&o, "--init-file=%s", path);
+        maria_get_engine(d)->account_missing = true;
+        r = data_job_start(d, "create", o.argv, NULL);
+        if (r != 0)
+                data_set_status(d, "cannot run %s: %s", o.argv[0], data_error_text(-r));
+        return r == 0;
+}
+
+/* MySQL never starts on a new copy whose first start was interrupted. */
+enum data_step_result mysqld_start_replica_server(struct data_context *d)
+{
+        const struct maria_engine *m = maria_get_engine(d);
+        char path[MARIA_PATH_SIZE], why[DATA_TEXT_SIZE];
+
+        if (!data_should_replicate_from_peer(d) || m->failed_starts < FAILED_STARTS_BEFORE_COPY ||
+            (!m->damaged &&
+             access(maria_private_path(&d->settings, MYSQLD_NEW_COPY_MARKER, path), F_OK) == -1))
+                return maria_start_server(d, true);
+        text_copy(why, sizeof(why), d->observed.text);
+        return maria_clone_from_primary(d, why);
+}
+
+/* Restores the variables that haven requires, because SET GLOBAL can undo what the command line has set. */
+static enum data_step_result restore_required_variables(struct data_context *d)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+        struct maria_engine *m = &y->base;
+        bool promoting = d->promoting && d->desired.goal == DATA_GOAL_PRIMARY;
+
+        if (m->state.read_only && !y->super_read_only && !promoting &&
+            !maria_execute(m, "set global super_read_only = 1"))
+                return mysqld_report_failure(d, "keep privileged accounts from writing to this replica");
+        if (m->state.changed_variable[0] == '\0')
+                return DATA_STEP_DONE;
+        if (!maria_execute(m, "set global %s = %s", m->state.changed_variable,
+                           strcmp(m->state.changed_variable, "binlog_format") == 0       ? "'ROW'"
+                           : strcmp(m->state.changed_variable, "replica_exec_mode") == 0 ? "'STRICT'"
+                                                                                         : "1"))
+                return mysqld_report_failure(d, "reset a server variable to the value that haven requires");
+        data_log_event(
+                d,
+                "haven reset the server variable %s, because its value had been changed to one that could lose data in a failover; see haven-databases(5)",
+                m->state.changed_variable);
+        return DATA_STEP_DONE;
+}
+
+/* A relay log that the previous server process wrote can end inside an event, and the applier would never get past
+ * that to anything that is appended. The log is therefore applied and deleted first. */
+static enum data_step_result finish_old_relay_log(struct data_context *d)
+{
+        const struct maria_engine *m = maria_get_engine(d);
+
+        if (!m->state.read_only || !m->state.slave.configured || m->state.slave.io_running ||
+            (maria_is_delayed_replica(d) && d->desired.goal != DATA_GOAL_PRIMARY))
+                return DATA_STEP_DONE;
+        enum data_step_result step = mysqld_drain_relay_log(d);
+        return step != DATA_STEP_DONE || m->relay_lost ? step : mysqld_reset_replication(d, false);
+}
+
+enum data_step_result mysqld_prepare_server(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        char path[MARIA_PATH_SIZE];
+
+        m->transition_start = 0;
+        mysqld_strict_end_lockout_if_done(d);
+        if (m->prepared_pid == m->state.pid) {
+                mysqld_accounts_repair(d);
+                return restore_required_variables(d);
+        }
+        m->failed_starts = 0;
+        m->damaged = false;
+        if (access(maria_private_path(&d->settings, MYSQLD_NEW_COPY_MARKER, path), F_OK) == 0)
+                unlink(path);
+        enum data_step_result step = mysqld_accounts_reconcile(d);
+        if (step == DATA_STEP_FAILED)
+                return mysqld_report_failure(d, "create haven's database accounts");
+        if (step == DATA_STEP_DONE)
+                step = finish_old_relay_log(d);
+        if (step != DATA_STEP_DONE)
+                return step;
+        m->prepared_pid = m->state.pid;
+        return DATA_STEP_PENDING;
+}

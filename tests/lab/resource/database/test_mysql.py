@@ -1,0 +1,404 @@
+"""The mysql resource with real servers (mysql_cluster.py). A full copy takes long, so each test checks several things."""
+import concurrent.futures
+import contextlib
+import json
+import os
+
+import pytest
+
+import databases
+import databases_haven
+import mysql_cluster
+import mysql_servers
+from databases_haven import GROUP
+from lab import wait_for
+from lab.haven import haven_program
+from mysql_cluster import DATA, PATIENCE, ask, connect, describe, try_to_ask, wait_until_equal
+
+MISSING = databases_haven.missing("mysql")
+pytestmark = [pytest.mark.memory, pytest.mark.skipif(bool(MISSING), reason=MISSING or "-")]
+pymysql = pytest.importorskip("pymysql")
+COPIED = "taking a full copy of the data from"
+
+
+@pytest.fixture
+def make(request, lab):
+    """make(...) -> a cluster that has not been started; takes what mysql_cluster.make_cluster() takes."""
+    made = request.node.haven_clusters = []
+
+    def one(*arguments, **named):
+        made.append(mysql_cluster.make_cluster(lab, *arguments, **named))
+        return made[-1]
+    yield one
+    for c in made:
+        c.check_end()
+
+
+@pytest.fixture
+def start(make):
+    """Like `make`, but returns when a replica is synchronous."""
+    def one(*arguments, **named):
+        c = make(*arguments, **named)
+        c.start(timeout=PATIENCE)
+        wait_synchronous(c)
+        return c
+    return one
+
+
+def copies(node):
+    return {copy["node"]: copy for group in (node.status() or {}).get("groups", []) for copy in group["copies"]}
+
+
+def replicates(c, name, source):
+    return copies(c[name]).get(name, {}).get("text", "").startswith("replicating from %s" % source)
+
+
+def wait(c, condition, what):
+    return wait_for(condition, PATIENCE, lambda: "%s\n%s" % (what, describe(c)), 0.2)
+
+
+def wait_synchronous(c):
+    def has_replica():
+        owner, names = c.owner(GROUP), {name for name, copy in copies(c.running()[0]).items() if copy["counts"]}
+        return len(names) == 2 and owner in names and all(replicates(c, name, owner) for name in names - {owner})
+    wait(c, has_replica, "a replica is synchronous")
+
+
+def said(c, name, words):
+    """How often the node's haven-data has logged the words."""
+    return sum(words in line and "haven-data: " in line for line in c[name].log().splitlines())
+
+
+def wait_said(c, name, words, times=1):
+    wait(c, lambda: said(c, name, words) >= times, "%s logs %r" % (name, words))
+
+
+def private(c, name, pattern):
+    return c.machine(name).run("sh", "-c", "ls -d %s/.haven/%s" % (DATA, pattern), check=False).stdout.split()
+
+
+def customers(machine):
+    return {name for name, in try_to_ask(machine, "select name from shop.customers") or ()}
+
+
+@contextlib.contextmanager
+def written(c, clients=2):
+    """Clients write through the virtual IP meanwhile. Afterwards, each acknowledged row must be there."""
+    writer = databases.Writer(c.lab.add_client(), "mysql", c.address, clients=clients, interval=0.02, retry=0.1, user="app")
+    writer.wait_commit(timeout=60)
+    yield writer
+    writer.wait_commit(timeout=PATIENCE)
+    writer.stop()
+    databases.check([writer])
+
+
+@contextlib.contextmanager
+def unreplicated(c):
+    """Meanwhile, beta receives nothing from another server."""
+    c.machine("beta").run("nft", "add table ip test; add chain ip test in { type filter hook input priority 0; };"
+                                 " add rule ip test in tcp sport 3306 drop")
+    yield
+    c.machine("beta").run("nft", "delete table ip test")
+
+
+@contextlib.contextmanager
+def waiting_commit(c, name, customer):
+    """Yields the future of an INSERT that is waiting for an acknowledgment."""
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        insert = pool.submit(ask, c.machine(name), "insert into shop.customers values ('%s')" % customer)
+        wait(c, lambda: insert.done() or ask(c.machine(name), "show global status like 'Rpl_semi_sync_source_wait_sessions'")[0][1] != "0",
+             "the commit waits")
+        assert not insert.done(), insert.result()
+        yield insert
+
+
+def test_handover_switchover_and_failover(start):
+    c = start()
+    alpha, beta = c.machines()
+    with written(c) as writer:
+        assert customers(beta) == {"first"}
+        with pytest.raises(pymysql.err.OperationalError, match="super-read-only"):
+            ask(beta, "insert into shop.customers values ('root')")
+        with pytest.raises(pymysql.err.OperationalError, match="MyISAM is disabled"):
+            ask(alpha, "create table shop.stock (n int) engine = myisam")
+        for name in "beta", "alpha":
+            c.move_when_fit(GROUP, name)
+            writer.wait_commit(timeout=60)
+            wait_synchronous(c)
+        assert (said(c, "alpha", COPIED), said(c, "beta", COPIED)) == (0, 1), "a switchover needs no copy"
+        c.power_cut("alpha")
+        c.wait_group(GROUP, "beta", timeout=60)
+        writer.wait_commit(timeout=60)
+        c.power_on("alpha")
+        wait_synchronous(c)
+        print("longest time without a commit: %.2f s" % writer.longest(writer.acks()[0].sent))
+    wait_until_equal(c, "haven_rows.haven_rows", "shop.customers")
+    assert not private(c, "alpha", "kept-*")
+
+
+def test_a_primary_that_has_sent_a_copy_is_found_by_the_next_helper(start):
+    """The server has lost its lock on ibdata1. A primary that haven overlooked would keep accepting writes."""
+    c = start(options={"innodb_doublewrite": 0, "innodb_temp_data_file_path": "temporary:12M:autoextend"})
+    alpha = c.machine("alpha")
+    server = alpha.pids("mysqld")
+    with written(c) as writer:
+        alpha.kill(pid for pid, process in c["alpha"].processes().items() if process[1] == "haven-data")
+        writer.wait_commit(timeout=60)
+        c.move_when_fit(GROUP, "beta")
+        wait_synchronous(c)
+        assert alpha.pids("mysqld") == server and ask(alpha, "select @@super_read_only") == ((1,),)
+
+
+def test_installed_predecessors_of_the_plugins_do_no_harm(start):
+    installed = "".join("insert into mysql.plugin values ('rpl_semi_sync_{0}', 'semisync_{0}.so');\n".format(role)
+                        for role in ("master", "slave"))
+    c = start(contents=mysql_servers.CONTENTS + installed)
+    ask(c.machine("alpha"), "insert into shop.customers values ('second')")
+    assert ask(c.machine("alpha"), "show global status like 'Rpl_semi_sync_source_yes_tx'")[0][1] == "1"
+
+
+def test_a_stop_does_not_acknowledge_a_waiting_commit(start):
+    """A clean shutdown of MySQL would report success to the client."""
+    c = start(settings="synchronous-strict = yes")
+    with unreplicated(c), waiting_commit(c, "alpha", "unconfirmed") as insert:
+        c.haven("stop", GROUP, check=False, timeout=PATIENCE)
+        with pytest.raises(pymysql.err.OperationalError):
+            insert.result(timeout=PATIENCE)
+    c.haven("start", GROUP, check=False)
+    c.wait_group(GROUP, timeout=PATIENCE)
+    wait_synchronous(c)
+    wait_until_equal(c, "shop.customers")
+
+
+def test_a_transaction_that_only_the_former_primary_has_is_saved_and_removed(start):
+    c = start(settings="synchronous-strict = yes", timing={"dead": "10s"})  # The power fails before beta leaves the synchronous set.
+    alpha = c.machine("alpha")
+    with unreplicated(c), waiting_commit(c, "alpha", "unconfirmed") as insert:
+        c.power_cut("alpha")
+        assert insert.exception()
+    c.wait_group(GROUP, "beta", timeout=60)
+    with waiting_commit(c, "beta", "blocking") as insert:  # This commit keeps the clone plugin from finishing.
+        c.power_on("alpha")
+        with pytest.raises(pymysql.err.OperationalError):
+            insert.result(timeout=PATIENCE)
+    wait_said(c, "beta", "their blocked commits prevent a replica from copying")
+    wait_synchronous(c)
+    ask(c.machine("beta"), "insert into shop.customers values ('confirmed')")
+    wait_until_equal(c, "shop.customers")
+    assert customers(alpha) == {"first", "blocking", "confirmed"}
+    [saved] = private(c, "alpha", "unreplicated-*")
+    assert "unconfirmed" in alpha.run(mysql_servers.PROGRAMS + "/mysqlbinlog", "--no-defaults", "-v", saved).stdout
+    assert private(c, "alpha", "before/haven.redundant")
+
+
+def test_a_killed_replica_applies_its_relay_log_before_its_promotion(start):
+    c = start()
+    alpha, beta = c.machines()
+    with written(c) as writer, connect(beta) as backup:
+        backup.cursor().execute("flush tables with read lock")
+        for _ in range(5):
+            writer.wait_commit()
+        c.power_cut("alpha")
+        beta.kill(beta.pids("mysqld"))
+        c.wait_group(GROUP, "beta", timeout=PATIENCE)
+
+
+def test_a_replica_that_lost_its_relay_log_in_a_power_cut_is_not_promoted(start):
+    c = start()
+    with written(c) as writer:
+        with connect(c.machine("beta")) as backup:
+            backup.cursor().execute("flush tables with read lock")
+            for _ in range(5):
+                writer.wait_commit()
+            c.power_cut_all()
+        c.power_on("beta")
+        c.wait_group(GROUP, state="blocked", timeout=PATIENCE)
+        c.power_on("alpha")
+        c.wait_group(GROUP, "alpha", timeout=PATIENCE)
+        wait_synchronous(c)
+    wait_until_equal(c, "haven_rows.haven_rows")
+
+
+def test_a_lock_on_the_replica_does_not_prevent_a_failover(start):
+    c = start()
+    with written(c) as writer, connect(c.machine("beta")) as backup:
+        backup.cursor().execute("flush tables with read lock")
+        writer.wait_commit()
+        c.power_cut("alpha")
+        c.wait_group(GROUP, "beta", timeout=60)
+
+
+def test_an_administrator_intervenes(start):
+    c = start()
+    alpha, beta = c.machines()
+    ask(alpha, "set persist sync_binlog = 0", "set persist max_connections = 77")
+    wait_said(c, "alpha", "reset the server variable sync_binlog")
+    assert ask(alpha, "select @@global.sync_binlog") == ((1,),)
+
+    ask(alpha, "drop user 'haven:follow:beta'@'%s'" % beta.address["front"])
+    for name in c.nodes:
+        wait_said(c, name, "created haven's database accounts again")
+
+    ask(beta, "set persist super_read_only = 0", "set persist_only relay_log_recovery = 1", "set persist max_connections = 77")
+    c.haven("database", "restart", GROUP, "beta", timeout=PATIENCE)
+    assert ask(beta, "select @@super_read_only, @@relay_log_recovery, @@max_connections") == ((1, 0, 77),)
+
+    ask(alpha, "insert into shop.customers values ('second')")
+    c.haven("database", "pause", GROUP, "beta")
+    ask(alpha, "insert into shop.customers values ('paused')")
+    assert "paused" not in customers(beta)
+    ask(beta, "stop replica io_thread", "reset replica")
+    wait_said(c, "beta", "might have lost transactions that it had received")
+    wait_until_equal(c, "shop.customers")
+    wait_synchronous(c)
+    assert said(c, "beta", COPIED) == 1
+
+    ask(beta, "flush privileges")  # super_read_only permits this, and it gets a GTID.
+    wait_said(c, "beta", "has transactions that alpha lacks")
+    wait_said(c, "beta", "finished copying", 2)
+    wait_synchronous(c)
+    wait_until_equal(c, "shop.customers")
+    assert ask(beta, "select @@max_connections") == ((77,),), "a full copy keeps the node's persisted variables"
+
+
+def test_scheduled_events_run_on_the_primary_only(start):
+    c = start()
+    alpha, beta = c.machines()
+    ask(alpha, "create table shop.runs (id serial, event char(3), server int unsigned)", *(
+        "create event shop.`%s` on schedule every 1 second %s do insert into shop.runs (event, server) values ('%s', @@server_id)" %
+        (name, status, name) for name, status in (("on", "enable"), ("off", "disable"))))
+    wait(c, lambda: beta.run("cat", DATA + "/.haven/disabled-events", check=False).stdout == "73686F70.6F6666", "beta has the list")
+    c.move_when_fit(GROUP, "beta")
+    ran_on_beta = "select distinct event from shop.runs where server = @@server_id having (select count(*) from shop.runs" \
+                  " where server = @@server_id) > 2"
+    assert wait(c, lambda: ask(beta, ran_on_beta), "an event runs on beta") == (("on",),)
+    wait_synchronous(c)
+    assert ask(alpha, "select @@event_scheduler") == (("OFF",),) and said(c, "alpha", COPIED) == 0
+
+
+def test_rebuild_and_adopt(start):
+    c = start()
+    alpha, beta = c.machines()
+    c.haven("database", "rebuild", GROUP, "beta", timeout=PATIENCE)
+    assert private(c, "beta", "before/haven.redundant") and not private(c, "beta", "scratch")
+    ask(alpha, "clone local data directory '/mnt/backup'", "insert into shop.customers values ('mistake')")
+    c.haven("stop", GROUP, timeout=PATIENCE)
+    wait(c, lambda: not alpha.pids("mysqld"), "the server stops")
+    alpha.run("sh", "-c", "cp -a {0}/*.pem /mnt/backup && rm -r {0} /var/log/mysql/* && mv /mnt/backup {0}".format(DATA))
+    c.haven("database", "adopt", GROUP, "alpha", "--accept-loss", timeout=PATIENCE)
+    c.haven("start", GROUP, check=False)
+    c.wait_group(GROUP, "alpha", timeout=PATIENCE)
+    ask(alpha, "insert into shop.customers values ('restored')")
+    wait_until_equal(c, "shop.customers")
+    assert customers(beta) == {"first", "restored"}
+    assert private(c, "beta", "before/shop") and not private(c, "beta", "before/haven.redundant")
+
+
+def test_the_old_data_is_deleted_if_the_disk_has_no_room_for_a_second_copy(start):
+    c = start()
+    alpha, beta = c.machines()
+    ask(alpha, "create table shop.photos (id serial, image longblob)", *["insert into shop.photos (image) values (repeat('x', 2e6))"] * 20)
+    wait_until_equal(c, "shop.photos")
+    disk = os.statvfs(beta.path("/mnt"))
+    beta.run("fallocate", "-l", disk.f_bavail * disk.f_frsize - 150 * 2 ** 20, "/mnt/filler")
+    c.haven("database", "rebuild", GROUP, "beta", timeout=2 * PATIENCE)
+    assert said(c, "beta", "deleting the old data") == 1
+    wait_until_equal(c, "shop.photos")
+
+
+def test_an_empty_database_is_created_on_nodes_with_long_names(start):
+    c = start(contents=None, names=["database-frankfurt-1", "database-frankfurt-2"])
+    assert ask(c.machine(c.owner(GROUP)), "select plugin from mysql.user where user = 'root'") == (("auth_socket",),)
+
+
+def test_three_nodes(start):
+    c = start(3, "delay = \"gamma=1h\"")
+    alpha, beta, gamma = c.machines()
+    wait(c, lambda: replicates(c, "gamma", "alpha"), "gamma replicates")
+    ask(alpha, "insert into shop.customers values ('late')")
+    c.move_when_fit(GROUP, "beta")
+    wait(c, lambda: replicates(c, "gamma", "beta"), "gamma follows")
+    assert customers(gamma) == {"first"}
+    c.reconfigure(c.text.replace("delay = \"gamma=1h\"", ""))
+    for node in c.running():
+        node.haven("reload")
+    with written(c) as writer:
+        wait(c, lambda: "late" in customers(gamma), "gamma catches up")
+        c.move_when_fit(GROUP, "gamma")
+        writer.wait_commit(timeout=60)
+        wait_synchronous(c)
+    wait_until_equal(c, "haven_rows.haven_rows", "shop.customers")
+    assert said(c, "gamma", COPIED) == 1
+    assert len(ask(gamma, "select user from mysql.user where user like 'haven:confirm:%' and account_locked = 'N'")) == 1
+
+
+def test_a_replica_that_has_run_outside_haven_takes_a_full_copy(start):
+    c = start()
+    beta = c.machine("beta")
+    c["beta"].stop()
+    server = beta.start("mysqld", *mysql_servers.AS_USER, mysql_servers.SERVER, "--defaults-file=/etc/mysql/my.cnf", "--skip-replica-start")
+    wait(c, lambda: customers(beta), "the server answers")
+    ask(beta, "set sql_log_bin = 0", "delete from shop.customers", "shutdown")
+    wait(c, lambda: not beta.pids("mysqld"), "the server stops\n" + server.output())
+    c["beta"].start()
+    wait_said(c, "beta", "finished copying")
+    wait_synchronous(c)
+    assert customers(beta) == {"first"} and not private(c, "beta", "before/haven.redundant")
+
+
+@pytest.mark.parametrize("name", ["alpha", "beta"])
+def test_a_full_disk_loses_nothing(start, name):
+    c = start()
+    with written(c) as writer:
+        c.machine(name).run("sh", "-c", "for place in /mnt /var/log; do for size in 1M 4k 4k; do"
+                                        " dd if=/dev/zero bs=$size >>$place/filler; done; done 2>/dev/null", check=False)
+        wait(c, lambda: c.owner(GROUP) == "beta" if name == "alpha" else not copies(c["alpha"])["beta"]["counts"], "haven reacts")
+        writer.wait_commit(timeout=PATIENCE)
+        c.machine(name).run("rm", "/mnt/filler", "/var/log/filler")
+        wait_synchronous(c)
+    wait_until_equal(c, "haven_rows.haven_rows")
+
+
+def test_certificates_are_verified(make):
+    c = make(settings="replication-tls = verify  replication-ca = /etc/mysql/ca.pem",
+             options={"ssl_cert": "/etc/mysql/ca.pem", "ssl_key": "/etc/mysql/key.pem"})
+    alpha, beta = c.machines()
+    alpha.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=shop", "-keyout", "/etc/mysql/key.pem",
+              "-out", "/etc/mysql/ca.pem", "-addext", "subjectAltName = IP:" + alpha.address["front"] + ", IP:" + beta.address["front"])
+    alpha.run("chown", "mysql", "/etc/mysql/key.pem")
+    c.start(timeout=PATIENCE)
+    wait_synchronous(c)
+    assert ask(beta, "select ssl_verify_server_cert, cast(ssl_ca as char) from mysql.slave_master_info") == ((1, "/etc/mysql/ca.pem"),)
+
+
+def test_what_cannot_be_made_safe_is_refused_without_a_change(make):
+    c = make(contents=mysql_servers.CONTENTS + "create table shop.stock (n int) engine = myisam;\n"
+                                               "create table shop.carts (n int) engine = memory;\n",
+             options={"innodb_directories": "/srv", "rpl_semi_sync_master_enabled": 1, "max_conections": 5, "validate_password.policy": 0})
+    alpha = c.machine("alpha")
+    with open(alpha.path(DATA + "/mysqld-auto.cnf"), "w", encoding="ascii") as f:
+        json.dump({"Version": 2, "mysql_dynamic_variables": {"sync_binlog": {"Value": "0"}}}, f)
+    listing = ["sh", "-c", "find %s -type f -printf '%%p %%s %%T@\\n' | sort" % DATA]
+    before = alpha.run(*listing).stdout
+    done = alpha.run(haven_program(), "check", c.config_path("alpha"), check=False)
+    lines = (done.stdout + done.stderr).splitlines()
+    for words in "shop.stock", "shop.carts", "innodb-directories", "rpl-semi-sync-master-enabled", "max_conections":
+        assert any("incompatible" in line and words in line for line in lines), (words, lines)
+    for words in "overrides sync-binlog = 0 with 1", "ignores binlog-ignore-db = shop", "override its options: sync_binlog":
+        assert any(words in line for line in lines), (words, lines)
+    c.start(wait=False)
+    wait(c, lambda: "is not supported" in c["alpha"].haven("status", check=False).stdout, "the status has the reason")
+    assert alpha.run(*listing).stdout == before and not alpha.pids("mysqld")
+
+
+def test_check_tries_the_statements_under_the_options(make):
+    c = make(options={"plugin_load_add": "validate_password.so", "validate_password_length": 40})
+    alpha = c.machine("alpha")
+    alpha.run("mount", "-t", "tmpfs", "lab", "/var/tmp")
+    done = alpha.run(haven_program(), "check", c.config_path("alpha"), check=False, timeout=PATIENCE)
+    assert "incompatible: with these options, haven fails" in done.stdout + done.stderr, done
+    assert "policy requirements" in done.stdout + done.stderr
+    assert not alpha.pids("mysqld") and alpha.run("ls", "/var/tmp").stdout == ""
+    alpha.run("sed", "-i", "s/length = 40/length = 32/", "/etc/mysql/my.cnf")
+    done = alpha.run(haven_program(), "check", c.config_path("alpha"), check=False, timeout=PATIENCE)
+    assert "overrides" in done.stdout + done.stderr and "incompatible" not in done.stdout + done.stderr, done

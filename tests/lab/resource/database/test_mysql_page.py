@@ -1,0 +1,98 @@
+"""Executes docs/mysql.md on two servers with systemd and a witness (see test_quickstart.py)."""
+import shutil
+
+import pytest
+
+import databases_haven
+import mysql_servers
+import test_databases_page
+import test_quickstart as page
+from lab import Lab, wait_for
+
+PAGE = "docs/mysql.md"
+OPTIONS = "/etc/mysql/mysql.conf.d/mysqld.cnf"
+# The programs are not the distribution's, so they come with neither a unit nor option files.
+UNIT = """[Service]
+User=mysql
+RuntimeDirectory=mysqld
+ExecStart=%s
+[Install]
+WantedBy=multi-user.target
+""" % mysql_servers.SERVER
+PACKAGED = mysql_servers.option_file({**mysql_servers.SMALL, "datadir": "/var/lib/mysql", "socket": "/run/mysqld/mysqld.sock",
+                                      "bind-address": "127.0.0.1", "log_error": "/var/log/mysql/error.log"})
+
+
+class Play(test_databases_page.Play):
+    def haven(self, step):
+        step.body[:] = [line.replace("/var/lib/mysql }", "/var/lib/mysql  programs = %s }" % mysql_servers.PROGRAMS) for line in step.body]
+        super().haven(step)
+
+
+def install_mysql(play, name):
+    """As Ubuntu's package does, starts an empty database unless there is one."""
+    server = play.server[name]
+    server.add_unit("mysql.service", UNIT)
+    server.sh("rm -rf /etc/mysql; mkdir -p /etc/mysql/mysql.conf.d; echo '!includedir /etc/mysql/mysql.conf.d' >/etc/mysql/my.cnf")
+    server.write(OPTIONS, PACKAGED)
+    server.sh("""
+        [ -d /var/lib/mysql ] || cp -a %s /var/lib/mysql
+        install -d -o mysql /var/log/mysql
+        systemctl daemon-reload
+        systemctl enable --now mysql""" % mysql_servers.template(""))
+    wait_until_it_answers(server)
+
+
+def wait_until_it_answers(server):
+    wait_for(lambda: server.sh("mysql -e 'select 1'", check=False).returncode == 0, 120, "MySQL answers", 0.2)
+
+
+def start_mysql(play, name):
+    """Ubuntu's unit is of the type notify, which these programs do not support."""
+    play.server[name].sh("systemctl enable --now mysql")
+    wait_until_it_answers(play.server[name])
+
+
+def copy_options(play, name):
+    shutil.copy(play.server[name].root + OPTIONS, play.server["db2"].root + OPTIONS)
+
+
+@pytest.fixture
+def play(request, monkeypatch):
+    if databases_haven.missing("mysql") or not shutil.which("systemctl"):
+        pytest.skip(databases_haven.missing("mysql") or "there is no systemd")
+    monkeypatch.setattr(page, "NAMES", test_databases_page.NAMES)
+    monkeypatch.setattr(page, "PAGE", PAGE)
+    monkeypatch.setattr(page, "PATIENCE", 180)
+    monkeypatch.setattr(page, "FOLDED", [*page.FOLDED, (r" at \d+", "")])
+    monkeypatch.setattr(page, "STAND_INS", {
+        **page.STAND_INS, "apt-get install -y mysql-server": install_mysql, "systemctl enable --now mysql": start_mysql,
+        "scp -p /etc/mysql/mysql.conf.d/*.cnf db2:/etc/mysql/mysql.conf.d/": copy_options,
+        "scp -p /etc/haven/key witness:/etc/haven/shop.key": test_databases_page.copy_key})
+    with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
+        made = Play(lab)
+        try:
+            for server in made.server.values():
+                server.wait_up()
+        except (RuntimeError, TimeoutError) as error:
+            pytest.skip("systemd does not come up in namespaces here: %s" % error)
+        yield made
+
+
+def test_a_server_is_handed_over_and_taken_back(play):
+    print("MySQL", mysql_servers.version())
+    db1 = play.server["db1"]
+    install_mysql(play, "db1")
+    db1.sh("""mysql -e "create database shop; create table shop.orders (what text); insert into shop.orders values ('coffee');
+        create user shop; grant all on shop.* to shop" """)
+    state = "mysql -Ne 'show databases; select user, host from mysql.user; select @@read_only, @@bind_address, @@gtid_mode'"
+    before = db1.sh(state).stdout
+    kinds = {"sh": play.sh, "text": play.text, "haven": play.haven}
+    try:
+        for step in page.steps(PAGE):
+            kinds[step.kind](step)
+    except (AssertionError, TimeoutError):
+        print(play.story())
+        raise
+    assert db1.sh(state).stdout == before
+    assert "haven" not in db1.sh("ls -A /var/lib/mysql").stdout
