@@ -40,6 +40,7 @@ def is_valid(s):
             (s["provider"] == "none" or (s["family"] == 4 and is_strong(s) and s["workloads"][0] != "director")) and
             (s["constraint"] == "none" or (len(workloads) > 1 and not (workloads[0].is_replicated and workloads[1].is_replicated))) and
             (s["provider"] == "none" or not workloads[0].keeps_connections) and
+            (s["family"] == 4 or "mysql" not in s["workloads"]) and
             (s["constraint"] != "with" or "everywhere" not in s["workloads"][:2]) and
             all(step["group"] < len(workloads) and ACTIONS[step["do"]].applies(s, workloads[step["group"]])
                 for step in s.get("history", []) if "do" in step))
@@ -84,7 +85,9 @@ def generate(seed):
     while True:
         s = {name: chance.choice(values) for name, values in SETTINGS.items()}
         s["arbiter"] = s["arbiter"] if s["nodes"] % 2 == 0 else "none"
-        s["workloads"] = chance.sample(sorted(WORKLOADS), chance.choice([1, 1, 2, 2, 3]))
+        s["workloads"] = chance.sample(sorted(WORKLOADS.keys() - {"mysql"}), chance.choice([1, 1, 2, 2, 3]))
+        # MySQL and MariaDB share their port and their option file, so they take turns.
+        s["workloads"] = ["mysql" if name == "mariadb" and seed % 2 and s["family"] == 4 else name for name in s["workloads"]]
         if is_valid(s):
             return {"seed": seed, **s, "history": generate_history(chance, s)}
 

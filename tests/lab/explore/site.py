@@ -116,7 +116,7 @@ class Site:
     def install(self, name):
         server = self.c.server[name]
         server.wait_up()
-        server.machine.add_disk("/mnt", mib=400)
+        server.machine.add_disk("/mnt", mib=max(workload.disk_mib for workload in self.workloads))
         server.machine.add_disk("/var/lib", mib=48)
         hosts = "".join("%s %s\\n" % (m.address["front"], m.name) for m in self.c.machines())
         server.sh("printf '%s' >>/etc/hosts; ln -sfn /run /var/run; mkdir /var/lib/nginx" % hosts)

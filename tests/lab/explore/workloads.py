@@ -5,6 +5,7 @@ import shutil
 import socket
 
 import databases
+import mysql_servers
 from databases_hand import POSTGRESQL, missing
 from lab.server import UNITS, kept
 from lab.tools import run
@@ -28,6 +29,7 @@ class Workload:
     may_run_twice = is_volatile = keeps_connections = False
     hang_detection = None  # seconds, if haven notices a hang without a check
     start_time = 1
+    disk_mib = 400
 
     def __init__(self, site, address):
         self.site, self.address = site, address
@@ -306,6 +308,25 @@ class MariaDB(Database):
         server.write("/etc/mysql/my.cnf", "\n".join(["[mariadbd]", "socket=/run/mariadb/socket", "tmpdir=/run/mariadb", *self.OPTIONS, ""]))
 
 
+class MySQL(MariaDB):
+    name, program = "mysql", "mysqld"
+    start_time, disk_mib = 15, 700  # A full copy needs room beside the old data.
+
+    @classmethod
+    def template(cls):
+        return mysql_servers.template()
+
+    def install(self, server, is_first):
+        Database.install(self, server, is_first)
+        if not is_first:
+            mysql_servers.install_keys(server.machine, "/mnt/mysql/data")
+        server.sh("rm -f /etc/mysql/my.cnf")
+        server.write("/etc/mysql/my.cnf", mysql_servers.option_file({**mysql_servers.SMALL, "tmpdir": "/run/mysql"}))
+
+    def resources(self):
+        return "mysql main { data = /mnt/mysql/data  port = %d  programs = %s }" % (self.port, mysql_servers.PROGRAMS)
+
+
 class Redis(Workload):
     name, program, port, loss = "redis", "redis-check-rdb", 6379, 5  # redis-server is a link to that program
     is_replicated = needs_strong_quorum = needs_fencing = is_volatile = True
@@ -341,4 +362,5 @@ class Redis(Workload):
 
 
 WORKLOADS = {kind.name: kind for kind in
-             (Process, Warm, Everywhere, Service, LockingService, Mirror, TwoMirrors, Nginx, Haproxy, Director, PostgreSQL, MariaDB, Redis)}
+             (Process, Warm, Everywhere, Service, LockingService, Mirror, TwoMirrors, Nginx, Haproxy, Director, PostgreSQL, MariaDB, MySQL,
+              Redis)}
