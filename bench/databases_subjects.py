@@ -8,7 +8,7 @@ import re
 import shutil
 
 import databases_haven
-from databases_hand import HBA, PAIRS, POSTGRESQL
+from databases_hand import HBA, PAIRS, POSTGRESQL, MySQLPair
 from lab import wait_for
 from lab.etcd import Etcd
 
@@ -196,7 +196,7 @@ class ByHand(Subject):
     name, title, faults = "by-hand", "synchronous pair set up by hand", False
 
     def __init__(self, lab):
-        self.lab, self.pair = lab, PAIRS[self.engine](lab)
+        self.lab, self.pair = lab, {**PAIRS, "mysql": MySQLPair}[self.engine](lab)
         self.address, self.nodes = self.pair.address, self.pair.machines
 
     def start(self):
@@ -239,4 +239,26 @@ class MariaDBByHand(MariaDB, ByHand):
     name, title, user = "mariadb-by-hand", "semi-synchronous MariaDB pair set up by hand", "root"
 
 
-ALL = {kind.name: kind for kind in (Haven, Patroni, PatroniFast, ByHand, HavenMariaDB, MariaDBByHand)}
+class MySQL(MariaDB):
+    engine, program, user = "mysql", "mysqld", "app"
+
+    @classmethod
+    def missing(cls):
+        return databases_haven.missing(cls.engine)
+
+    def whole(self):
+        owner = self.owner()
+        return owner is not None and self.sql(
+            owner, "show global status where variable_name in ('Rpl_semi_sync_source_clients', 'Rpl_semi_sync_source_status')"
+        ).split()[1::2] == ["1", "ON"]
+
+
+class HavenMySQL(MySQL, Haven):
+    name, title = "haven-mysql", "MySQL under haven, default times"
+
+
+class MySQLByHand(MySQL, ByHand):
+    name, title = "mysql-by-hand", "semi-synchronous MySQL pair set up by hand"
+
+
+ALL = {kind.name: kind for kind in (Haven, Patroni, PatroniFast, ByHand, HavenMariaDB, MariaDBByHand, HavenMySQL, MySQLByHand)}
