@@ -10,11 +10,11 @@
 #include "resource/database/disk_space.h"
 #include "resource/database/error_text.h"
 #include "resource/database/hang_detection.h"
-#include "resource/database/mounts.h"
 #include "resource/database/operation.h"
+#include "resource/database/package/mounts.h"
+#include "resource/database/package/upgrade.h"
 #include "resource/database/process.h"
 #include "resource/database/role.h"
-#include "resource/database/upgrade.h"
 
 #include <errno.h>
 #include <stdarg.h>

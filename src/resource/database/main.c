@@ -7,9 +7,9 @@
 #include "resource/database/error_text.h"
 #include "resource/database/iteration.h"
 #include "resource/database/operation.h"
+#include "resource/database/package/unit.h"
 #include "resource/database/process.h"
 #include "resource/database/trial.h"
-#include "resource/database/unit.h"
 
 #include <dlfcn.h>
 #include <errno.h>

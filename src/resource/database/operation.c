@@ -6,8 +6,8 @@
 #include "resource/database/operation.h"
 
 #include "base/text.h"
-#include "resource/database/mounts.h"
-#include "resource/database/upgrade.h"
+#include "resource/database/package/mounts.h"
+#include "resource/database/package/upgrade.h"
 
 #include <poll.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include <errno.h>
 #include <fcntl.h>

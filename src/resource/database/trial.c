@@ -4,8 +4,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/database/iteration.h"
+#include "resource/database/package/unit.h"
 #include "resource/database/process.h"
-#include "resource/database/unit.h"
 
 #include <errno.h>
 #include <ftw.h>

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/mariadb/sessions.h"
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include <errmsg.h>
 #include <errno.h>

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include <fcntl.h>
 #include <string.h>

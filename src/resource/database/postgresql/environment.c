@@ -4,7 +4,7 @@
 #include "resource/database/postgresql/config/settings.h"
 
 #include "base/text.h"
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include <assert.h>
 #include <dlfcn.h>

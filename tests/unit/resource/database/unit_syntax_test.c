@@ -1,5 +1,5 @@
 /* The output of `systemctl show`, and environment files. */
-#include "resource/database/unit_syntax.h"
+#include "resource/database/package/unit_syntax.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/mariadb/flavor.h"
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include <errno.h>
 #include <fcntl.h>

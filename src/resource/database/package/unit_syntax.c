@@ -1,5 +1,5 @@
 /* The syntax of `systemctl show` and of environment files (unit_syntax.h). */
-#include "resource/database/unit_syntax.h"
+#include "resource/database/package/unit_syntax.h"
 
 #include <ctype.h>
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* Detects a replaced server program (upgrade.h). */
-#include "resource/database/upgrade.h"
+#include "resource/database/package/upgrade.h"
 
 #include "base/file.h"
 #include "base/text.h"

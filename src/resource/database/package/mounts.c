@@ -1,10 +1,10 @@
 /* Finds the missing mounts of a database (mounts.h). A mount is expected if it has held the data, or if
  * /etc/fstab lists it for the data directory or for a path that the replaced unit requires. */
-#include "resource/database/mounts.h"
+#include "resource/database/package/mounts.h"
 
 #include "base/system/mount_table.h"
 #include "base/text.h"
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include <limits.h>
 #include <mntent.h>

@@ -1,12 +1,12 @@
 /* Reads the replaced unit with `systemctl show` (unit.h). */
-#include "resource/database/unit.h"
+#include "resource/database/package/unit.h"
 
 #include "base/child/environment.h"
 #include "base/child/run.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "resource/database/unit_syntax.h"
+#include "resource/database/package/unit_syntax.h"
 
 #include <errno.h>
 #include <stdio.h>
