@@ -51,9 +51,9 @@ class Site:
         self.c.move_when_fit("web", "alpha")
         self.c.wait_group("web", "alpha")
 
-    def connect(self, count=1, port=0):
+    def connect(self, count=1, port=0, to=PORT):
         with concurrent.futures.ThreadPoolExecutor(1, initializer=enter_namespace, initargs=(self.client.netns_path,)) as pool:
-            return pool.submit(lambda: [socket.create_connection((self.address, PORT), 10, ("", port)) for _ in range(count)]).result()
+            return pool.submit(lambda: [socket.create_connection((self.address, to), 10, ("", port)) for _ in range(count)]).result()
 
     def move(self, name):
         self.c.move_when_fit("web", name)
@@ -136,6 +136,21 @@ def test_connection_survives_although_the_new_node_has_closed_one_with_the_same_
     assert served_by(old) == {"beta"}
     s.move("alpha")
     assert served_by(old) == {"beta"}
+
+
+@both_families
+def test_connection_survives_although_the_new_node_does_not_listen(lab, cluster, family):
+    s = Site(lab, cluster, family)
+    s.c.machine("beta").run("nft", "flush", "ruleset")
+    alpha = s.c.machine("alpha")
+    alpha.start("other", program(lab, "other", SERVER.replace(str(PORT), str(PORT + 1))))
+    wait_for(lambda: ":%d" % (PORT + 1) in alpha.run("ss", "-Hltn").stdout, 30, "the other server listens")
+    old = s.connect(to=PORT + 1)
+    s.move("beta")
+    s.check_only_owner_answers("beta")
+    assert [served_by(old) for _ in range(5)] == [{"alpha"}] * 5
+    with pytest.raises(ConnectionRefusedError):
+        s.connect(to=PORT + 1)
 
 
 def test_connections_are_reset_when_the_time_has_passed(lab, cluster):

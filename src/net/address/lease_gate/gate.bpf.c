@@ -127,7 +127,8 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
                 return false;
         if (e->mode == GATE_KEEPING)
                 return !is_of_kept_connection(skb, direction);
-        return e->mode == GATE_LEASED && direction == INGRESS && forward_to_keepers(skb, key);
+        return e->mode == GATE_LEASED &&
+               (direction == INGRESS ? forward_to_keepers(skb, key) : is_reset_of_unknown_connection(skb));
 }
 
 /* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */

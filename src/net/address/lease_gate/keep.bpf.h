@@ -90,8 +90,8 @@ static __noinline enum segment_kind classify_segment(struct __sk_buff *skb)
 }
 
 /* On the owner: sends the packet to the keepers if it can be theirs, and returns true if it is not also this
- * node's. A segment for a port without a listener stays here, because it can belong to a connection that this
- * node translates. If its connection is closed here, the client may have reused the port on a keeper. */
+ * node's. A segment for a port without a listener also stays here, because it can belong to a connection that
+ * this node translates. If its connection is closed here, the client may have reused the port on a keeper. */
 static __noinline bool forward_to_keepers(struct __sk_buff *skb, const struct gate_key *key)
 {
         const struct gate_handover *h = bpf_map_lookup_elem(&gate_handovers, key);
@@ -100,7 +100,7 @@ static __noinline bool forward_to_keepers(struct __sk_buff *skb, const struct ga
         if (!h || h->ifindex != skb->ifindex || h->keeper_count == 0)
                 return false;
         enum segment_kind kind = classify_segment(skb);
-        if ((kind != SEGMENT_FOR_LISTENER && kind != SEGMENT_OF_CLOSED_CONNECTION) ||
+        if (kind == SEGMENT_NONE || kind == SEGMENT_OF_CONNECTION ||
             bpf_skb_load_bytes(skb, 0, macs, sizeof(macs)) != 0 ||
             bpf_skb_store_bytes(skb, ETH_ALEN, macs, ETH_ALEN, 0) != 0)
                 return false;
@@ -108,6 +108,16 @@ static __noinline bool forward_to_keepers(struct __sk_buff *skb, const struct ga
                 if (i < h->keeper_count && bpf_skb_store_bytes(skb, 0, h->keeper[i], ETH_ALEN, 0) == 0)
                         bpf_clone_redirect(skb, skb->ifindex, 0);
         return kind == SEGMENT_FOR_LISTENER || bpf_skb_store_bytes(skb, 0, macs, sizeof(macs), 0) != 0;
+}
+
+/* On the owner: returns true for the kernel's answer to a segment for a port without a listener, as while the
+ * service starts. It would end a kept connection. Every other reset of this node has the ACK flag. */
+static __noinline bool is_reset_of_unknown_connection(struct __sk_buff *skb)
+{
+        struct segment s = {0};
+
+        return skb->ingress_ifindex == 0 && skb->ifindex != LOOPBACK_IFINDEX && read_segment(skb, &s) &&
+               s.tcp.rst && !s.tcp.ack;
 }
 
 /* On a keeper: returns true if the packet may pass. The keeper's own programs cannot reach the new owner while
