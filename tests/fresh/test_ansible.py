@@ -106,6 +106,7 @@ class Site:
         write(root + "/root/.ssh/authorized_keys", read(self.home + "/id.pub"))
         write(root + "/etc/ssh/sshd_config.d/lab.conf", "UsePAM no\n")
         write(root + "/etc/systemd/system/boot-id.service", BOOT_ID_UNIT)
+        write(root + "/etc/systemd/system/haproxy.service.d/lab.conf", "[Service]\nBindReadOnlyPaths=\n")  # The lab has no /dev/log.
         run("chroot", root, "systemctl", "enable", "ssh", "boot-id")
         run("chroot", root, "systemctl", "mask", "systemd-logind")  # it would open this machine's devices
         self.servers = [Server(lab, name, i + 1, root) for i, name in enumerate(("alpha", "beta"))]
