@@ -196,7 +196,7 @@ static enum data_step_result correct_one_account(struct data_context *d, MYSQL_R
 enum data_step_result mysqld_accounts_reconcile(struct data_context *d)
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
-        bool was_protected = y->super_read_only;
+        bool was_protected = mysqld_get_engine(d)->super_read_only;
         MYSQL_RES *existing = read_accounts(d);
         enum data_step_result step = existing == NULL ? DATA_STEP_FAILED : correct_one_account(d, existing);
 

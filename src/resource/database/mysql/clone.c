@@ -215,7 +215,11 @@ static uint64_t parse_needed_space(const char *error)
         static const char words[] = "size is ", units[] = "KMGT";
         const char *at = strstr(error, words);
         char *end = NULL;
-        double size = at == NULL ? 0 : strtod(at + strlen(words), &end);
+
+        if (at == NULL)
+                return 0;
+
+        double size = strtod(at + strlen(words), &end);
         const char *unit = size > 0 && end[0] == ' ' && end[1] != '\0' ? strchr(units, end[1]) : NULL;
 
         return unit == NULL ? 0 : (uint64_t)(size * (double)(UINT64_C(1) << 10 * (unit - units + 1)));

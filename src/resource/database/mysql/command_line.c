@@ -22,8 +22,8 @@ static const char *const required_options[] = {
         "binlog-order-commits=1",
         "sync-binlog=1",
         "innodb-flush-log-at-trx-commit=1",
-        "relay-log=" MARIA_RELAY_LOG_NAME,
-        "relay-log-index=" MARIA_RELAY_LOG_NAME ".index",
+        ("relay-log=" MARIA_RELAY_LOG_NAME),
+        ("relay-log-index=" MARIA_RELAY_LOG_NAME ".index"),
         /* Relay log recovery would discard transactions that this replica has acknowledged. */
         "relay-log-recovery=0",
         "replica-skip-errors=OFF",

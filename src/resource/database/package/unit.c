@@ -231,7 +231,10 @@ void data_unit_apply(void)
         const char *name;
         json_t *value;
 
-        json_object_foreach(unit.environment, name, value) setenv(name, json_string_value(value), 1);
+        json_object_foreach(unit.environment, name, value)
+        {
+                setenv(name, json_string_value(value), 1);
+        }
         for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
                 struct rlimit l;
                 if (getrlimit(limits[i].resource, &l) != 0)
