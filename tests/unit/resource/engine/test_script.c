@@ -208,9 +208,14 @@ static void an_action_that_takes_too_long_is_ended_with_its_children(void **stat
 {
         struct seen seen;
 
-        run("echo begun; sleep 1000 & sleep 1000", span_ms(50), &seen);
-        assert_true(seen.timed_out);
-        assert_true(WIFSIGNALED(seen.status));
+        /* On a slow machine, the timeout can elapse before the shell has started. */
+        for (int ms = 50; ms < 30000; ms *= 2) {
+                run("echo begun; sleep 1000 & sleep 1000", span_ms(ms), &seen);
+                assert_true(seen.timed_out);
+                assert_true(WIFSIGNALED(seen.status));
+                if (seen.output[0] != '\0')
+                        break;
+        }
         assert_string_equal(seen.text, "timed out: begun");
 }
 
