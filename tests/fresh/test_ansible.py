@@ -194,7 +194,7 @@ def reboot_proxies(site, client):
     alpha.sh("haven online --wait beta")
     for server in site.servers:
         server.sh("echo '%s' >/etc/haproxy/haproxy.cfg; systemctl enable haproxy; systemctl restart haproxy" % (HAPROXY % server.name))
-    site.play("cluster.yml", haven_debs=[], proxy=PROXY)
+    site.play("cluster.yml", haven_debs=[], second=SECOND, proxy=PROXY)
     requests = client.start("requests", sys.executable, "-c", REQUESTS)
     wait_for(requests.output, 60, "the first answer")
     site.play("reboot.yml")
