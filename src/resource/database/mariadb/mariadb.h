@@ -152,7 +152,7 @@ struct maria_connection_refusal {
 
 /* The private state of the MariaDB engine (data_context.engine_state). */
 struct maria_engine {
-        bool may_try; /* `haven check` has found no incompatible option, so it goes on to a trial. */
+        bool may_try; /* `haven check` found no incompatible option, so it can start a trial server. */
         struct maria_config config;
         char server_path[DATA_PATH_SIZE]; /* Path of the server executable. */
         char log_path[DATA_PATH_SIZE];    /* File that receives the output of a server that haven starts. */
