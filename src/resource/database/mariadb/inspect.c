@@ -430,7 +430,9 @@ static bool query_server_state(struct data_context *d)
          *
          * This does not apply to a server that is being promoted, because a promotion enables waiting before
          * it allows writes. */
-        if (m->state.semisync_enabled && d->has_desired && d->desired.goal != DATA_GOAL_PRIMARY)
+        if (d->desired.goal == DATA_GOAL_PRIMARY)
+                m->demoting_pid = 0;
+        else if (d->has_desired && (m->state.semisync_enabled || m->demoting_pid == m->state.pid))
                 m->state.is_primary = true;
         maria_count_disk_full_threads(d);
         if (m->state.is_primary ? !query_replicas(d, &confirm_threads) : !maria_flavor.query_replication(d))

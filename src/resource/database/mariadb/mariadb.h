@@ -185,6 +185,7 @@ struct maria_engine {
         /* Time of the first attempt to release `lock_conn`; 0 if there was none. */
         uint64_t unlock_started_at;
         pid_t watched_pid;    /* The server process whose exit wakes haven-data's main loop. */
+        pid_t demoting_pid;   /* The process for which maria_demote() has begun, but not completed. */
         pid_t prepared_pid;   /* The process for which maria_prepare_server() has completed. */
         bool account_missing; /* The server denies access, so the next start creates haven-data's account. */
         /* The next start keeps unacknowledged transactions instead of rolling them back. */
@@ -405,6 +406,8 @@ enum data_step_result maria_demote(struct data_context *d);
 bool maria_unlock_writes(struct data_context *d);
 /* Disconnects all clients and returns their number. */
 unsigned maria_disconnect_clients(struct maria_engine *m);
+/* Kills each listed connection, frees the list, and returns the number of connections. The list may be NULL. */
+unsigned maria_kill_connections(struct maria_engine *m, MYSQL_RES *connections);
 /* Returns a random nonzero number, such as a new server_id. */
 uint32_t maria_random_id(void);
 /* Stops the replication I/O thread without waiting for the primary, which the server would otherwise try to

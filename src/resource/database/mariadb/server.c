@@ -22,6 +22,7 @@
 #define START_TIMEOUT_S   300 /* Allows for crash recovery of a large database. */
 #define STOP_TIMEOUT_S    120
 #define START_RETRY_MS    5000
+#define IO_THREAD_EXIT_MS 25
 #define DEMOTE_TIMEOUT_MS 1500
 /* How often to look for sessions to end. A busy session is committing for most of the time. */
 #define LOCK_HOLDER_ATTEMPTS 20
@@ -249,23 +250,34 @@ enum data_step_result maria_stop_server(struct data_context *d)
         return DATA_STEP_PENDING;
 }
 
+static void wait_briefly_for_thread_exit(struct maria_engine *m, const char *id)
+{
+        uint64_t until = data_now_ms() + IO_THREAD_EXIT_MS;
+        char question[96], row[8];
+
+        text_format(question, sizeof(question), "select 1 from information_schema.processlist where id = %s",
+                    id);
+        while (data_now_ms() < until && maria_query_string(m, question, row, sizeof(row)))
+                usleep(2000);
+}
+
+/* MariaDB's I/O thread contacts the primary as it ends, and waits a second for one that is unreachable. STOP SLAVE
+ * interrupts that wait only if it has already begun, so the thread is killed first and given time to get there. */
 bool maria_stop_io_thread(struct maria_engine *m)
 {
         MYSQL_RES *result =
                 maria_query(m, "select id from information_schema.processlist where command = 'Slave_IO'");
 
-        /* Kill the I/O thread first. On STOP SLAVE, the thread would contact the primary, which may be
-         * unreachable. */
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                maria_execute(m, "kill connection %s", row[0]);
+                if (maria_execute(m, "kill connection %s", row[0]))
+                        wait_briefly_for_thread_exit(m, row[0]);
         mysql_free_result(result);
         return maria_execute(m, "stop %s io_thread", maria_flavor.replica);
 }
 
 /* Demotion: making the server read-only. */
 
-/* Kills each listed connection, frees the list, and returns the number of connections. */
-static unsigned kill_connections(struct maria_engine *m, MYSQL_RES *connections)
+unsigned maria_kill_connections(struct maria_engine *m, MYSQL_RES *connections)
 {
         unsigned n = 0;
 
@@ -289,7 +301,7 @@ static unsigned long lock_connection_id(const struct maria_engine *m)
 
 unsigned maria_disconnect_clients(struct maria_engine *m)
 {
-        return kill_connections(
+        return maria_kill_connections(
                 m, maria_query(m, "select id" FROM_CLIENT_SESSIONS_SQL " and command <> 'Killed'",
                                lock_connection_id(m)));
 }
@@ -304,17 +316,18 @@ unsigned maria_disconnect_clients(struct maria_engine *m)
 /* Kills long-running statements, which would block the global read lock. */
 static void kill_long_statements(struct maria_engine *m)
 {
-        kill_connections(m, maria_query(m,
-                                        "select id" FROM_CLIENT_SESSIONS_SQL
-                                        " and command = 'Query' and time_ms > 200 and" NOT_COMMITTING_SQL,
-                                        lock_connection_id(m)));
+        maria_kill_connections(m,
+                               maria_query(m,
+                                           "select id" FROM_CLIENT_SESSIONS_SQL
+                                           " and command = 'Query' and time_ms > 200 and" NOT_COMMITTING_SQL,
+                                           lock_connection_id(m)));
 }
 
 unsigned maria_end_client_sessions(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        return kill_connections(
+        return maria_kill_connections(
                 m,
                 maria_query(
                         m,
@@ -344,7 +357,7 @@ static bool drain_blocked_writers(struct maria_engine *m)
                                          " and (state like 'Waiting for %%' or user = 'event_scheduler')",
                                          lock_connection_id(m));
 
-        return waiting != NULL && kill_connections(m, waiting) == 0;
+        return waiting != NULL && maria_kill_connections(m, waiting) == 0;
 }
 
 /* A session that is blocked by the global read lock wants to write, which must not happen on a replica, so
@@ -396,6 +409,16 @@ bool maria_block_writes(struct data_context *d)
         return !maria_has_commits_awaiting_ack(m);
 }
 
+/* Returns false if a statement has timed out. The server's own errors do not count, because it refuses to stop an event
+ * scheduler that its options disable. */
+static bool end_primary_duties(struct maria_engine *m)
+{
+        maria_execute(m, "set global event_scheduler = off");
+        maria_disconnect_clients(m);
+        maria_disable_semisync(m);
+        return m->sql != NULL;
+}
+
 /* If commits keep waiting for an acknowledgment that no replica will send, the only safe way to end them is
  * to kill the server. Crash recovery rolls them back when the server starts as a replica. The clients are
  * disconnected, and reconnect through the group's virtual IP. */
@@ -407,10 +430,9 @@ enum data_step_result maria_demote(struct data_context *d)
                 return maria_stop_server(d);
         if (m->transition_start == 0)
                 m->transition_start = data_now_ms();
-        if (maria_flavor.block_writes(d)) {
-                maria_execute(m, "set global event_scheduler = off");
-                maria_disconnect_clients(m);
-                maria_disable_semisync(m);
+        m->demoting_pid = m->state.pid;
+        if (maria_flavor.block_writes(d) && end_primary_duties(m)) {
+                m->demoting_pid = 0;
                 m->transition_start = 0;
                 d->observed.answers = 0;
                 data_set_status(d, "the server no longer accepts writes");

@@ -2,22 +2,33 @@
  * any time: a commit then keeps waiting for its acknowledgment, and the client gets an error. */
 #include "resource/database/mysql/mysqld.h"
 
-static void kill_sessions(struct maria_engine *m, const char *condition)
-{
-        MYSQL_RES *result =
-                maria_query(m, "select id from information_schema.processlist where %s", condition);
+#include <poll.h>
+#include <string.h>
 
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                maria_execute(m, "kill connection %s", row[0]);
-        mysql_free_result(result);
+#define PLUGIN_STOP_MS 10
+
+static MYSQL_RES *find_sessions(struct maria_engine *m, const char *condition)
+{
+        return maria_query(m, "select id from information_schema.processlist where %s", condition);
 }
 
 /* The plugin takes up to a second to turn off while it listens to an idle replica. That replica has acknowledged
- * every commit, so it is disconnected first. */
-static bool stop_waiting_for_replica(struct maria_engine *m)
+ * every commit, so it is disconnected, but only once the plugin is stopping: it would reconnect at once. */
+static void stop_waiting_for_replica(struct data_context *d)
 {
-        kill_sessions(m, "user like '" MARIA_SYNC_USER_PREFIX "%'");
-        return maria_disable_semisync(m);
+        static const char stop[] = "set global rpl_semi_sync_source_enabled = 0";
+        struct maria_engine *m = maria_get_engine(d);
+        MYSQL *sql = m->state.semisync_enabled ? maria_open_connection(d) : NULL;
+
+        if (sql == NULL)
+                return;
+        MYSQL_RES *replicas = find_sessions(m, "user like '" MARIA_SYNC_USER_PREFIX "%'");
+        bool sent = mysql_send_query(sql, stop, strlen(stop)) == 0;
+        (void)poll(&(struct pollfd){.fd = (int)mysql_get_socket(sql), .events = POLLIN}, 1, PLUGIN_STOP_MS);
+        maria_kill_connections(m, replicas);
+        if (sent)
+                (void)mysql_read_query_result(sql); /* maria_demote() repeats the statement. */
+        mysql_close(sql);
 }
 
 bool mysqld_block_writes(struct data_context *d)
@@ -27,11 +38,17 @@ bool mysqld_block_writes(struct data_context *d)
         if (!maria_connect(d))
                 return false;
         /* super_read_only waits for the statements that are running, including their commits. */
-        kill_sessions(
+        maria_kill_connections(
                 m,
-                "command in ('Query', 'Execute') and time > 1 and user not like 'haven:%' and user <> 'system user'");
-        if (maria_execute(m, "set global super_read_only = 1"))
-                return !maria_has_commits_awaiting_ack(m) && stop_waiting_for_replica(m);
+                find_sessions(
+                        m,
+                        "command in ('Query', 'Execute') and time > 1 and user not like 'haven:%' and user <> 'system user'"));
+        if (maria_execute(m, "set global super_read_only = 1")) {
+                if (maria_has_commits_awaiting_ack(m))
+                        return false;
+                stop_waiting_for_replica(d);
+                return true;
+        }
         /* A session can also hold a table lock between its statements. */
         if (maria_connect(d))
                 maria_disconnect_clients(m);
