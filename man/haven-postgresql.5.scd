@@ -70,6 +70,9 @@ without haven starts with your own settings, once you have removed that file.
 	set and _recovery.signal_ exists, haven does not start the server until you complete the recovery, for example with *haven database
 	adopt*.
 
+*log_statement*, *log_duration*, *log_min_duration_statement*, *pgaudit.log*
+	Lowered only in the session that polls the server, so that its SELECT statements and durations are not logged.
+
 ## Incompatible settings
 
 *haven check* prints *incompatible:* for each of these conditions, without changing its exit status. Run it while PostgreSQL is running, and

@@ -448,3 +448,32 @@ void maria_accounts_handle_refusal(struct data_context *d, uint8_t node, unsigne
                 d->settings.node[node].name, host);
         maria_accounts_create(d); /* After a failure, maria_accounts_repair() tries again. */
 }
+
+/* The plugin ignores an account's host, so a name that a remote account shares with haven's stays in the log. */
+void maria_accounts_exclude_from_audit(struct data_context *d)
+{
+        static const char logs_queries[] =
+                "select 1 from information_schema.global_variables where variable_name = 'SERVER_AUDIT_EVENTS'"
+                " and variable_value rlike '^$|(QUERY|TABLE|DML)(,|$)'";
+        struct maria_engine *m = maria_get_engine(d);
+        char question[1024], names[1024], quoted[2 * sizeof(names) + 2];
+
+        text_format(question, sizeof(question),
+                    "select group_concat(distinct user) from mysql.global_priv"
+                    " where @@server_audit_logging and ifnull(@@server_audit_incl_users, '') = ''"
+                    " and not find_in_set(user, replace(ifnull(@@server_audit_excl_users, ''), ' ', ','))"
+                    " and (user like '" MARIA_ASYNC_USER_PREFIX "%%' or (user = '%s'"
+                    " and user not in (select user from mysql.global_priv where host <> 'localhost')))",
+                    d->settings.user);
+        if (maria_query_string(m, logs_queries, names, sizeof(names)) &&
+            maria_query_string(m, question, names, sizeof(names)) && names[0] != '\0' &&
+            maria_quote(names, '\'', quoted, sizeof(quoted)) &&
+            maria_execute(
+                    m,
+                    "set global server_audit_excl_users = concat_ws(',', nullif(@@server_audit_excl_users, ''), %s)",
+                    quoted))
+                data_log_event(
+                        d,
+                        "added %s to server_audit_excl_users, because haven's periodic queries would fill the audit log",
+                        names);
+}

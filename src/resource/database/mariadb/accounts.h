@@ -34,6 +34,8 @@ bool maria_accounts_create(struct data_context *d);
 /* Checks and repairs haven's database accounts every few seconds, because a restored dump or an administrator
  * can remove them. */
 void maria_accounts_repair(struct data_context *d);
+/* If the audit plugin logs every query, adds the accounts that poll the server to server_audit_excl_users. */
+void maria_accounts_exclude_from_audit(struct data_context *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns
  * false and sets `sql_error` on failure. */
 bool maria_accounts_allow_acks_only_from(struct data_context *d, uint8_t node);

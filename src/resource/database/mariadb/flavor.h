@@ -106,6 +106,8 @@ struct maria_flavor {
         enum data_step_result (*continue_copy)(struct data_context *d);
         /* Sends copies to the replicas that request one. NULL if the server does that itself. */
         void (*serve_copies)(struct data_context *d);
+        /* Keeps haven's periodic queries out of the audit log. NULL if the server has no such log. */
+        void (*exclude_from_audit)(struct data_context *d);
         /* Returns false if `haven database adopt` must refuse the restored data. */
         bool (*accept_restored_data)(struct data_context *d);
 };

@@ -54,7 +54,7 @@ const struct maria_flavor maria_flavor = {
         ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0,"
         " wait_timeout = 31536000, idle_transaction_timeout = 0, enforce_storage_engine = NULL, old_passwords = 0",
         .probe_sql = "set statement lock_wait_timeout = 1, max_statement_time = 0, sql_big_selects = 1 "
-                     "for select 1 from mysql.gtid_slave_pos limit 1",
+                     "for select 1 from mysql.gtid_slave_pos where domain_id = 0 limit 1",
         .disk_full_sql =
                 "select count(*) from information_schema.processlist where state = 'Waiting for someone to free space'",
         .replicas_sql =
@@ -99,6 +99,7 @@ const struct maria_flavor maria_flavor = {
         .begin_copy = maria_begin_copy,
         .continue_copy = maria_continue_copy,
         .serve_copies = maria_serve_clone_requests,
+        .exclude_from_audit = maria_accounts_exclude_from_audit,
         .accept_restored_data = maria_accept_restored_data,
 };
 

@@ -51,7 +51,7 @@ const struct maria_flavor maria_flavor = {
         .local_session_sql = SESSION_SQL
         ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0, wait_timeout = 31536000",
         .probe_sql =
-                "select /*+ set_var(lock_wait_timeout = 1) set_var(max_execution_time = 0) set_var(sql_big_selects = on) */ 1 from mysql.engine_cost limit 1",
+                "select /*+ set_var(lock_wait_timeout = 1) set_var(max_execution_time = 0) set_var(sql_big_selects = on) */ 1 from mysql.engine_cost where cost_name = 'io_block_read_cost' limit 1",
         /* A commit that cannot write the binary log does not show that in its state. */
         .disk_full_sql =
                 "select count(*) from information_schema.processlist where state = 'Waiting for disk space'"

@@ -137,7 +137,12 @@ static bool query_server_state(struct data_context *d)
                 "case when pg_is_in_recovery() then pg_is_wal_replay_paused() end, "
                 "exists (select from pg_stat_activity where backend_type = 'startup' and wait_event = 'RecoveryApplyDelay'), "
                 "floor(extract(epoch from current_setting('" PG_DELAY_PARAMETER "')::interval)), "
-                "case when pg_is_in_recovery() then pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') end "
+                "case when pg_is_in_recovery() then pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') end, "
+                /* This session polls, so its reads stay out of the logs. A reload can turn them on at any time. */
+                "case when current_setting('log_statement') = 'all' then set_config('log_statement', 'mod', false) end, "
+                "case when current_setting('pgaudit.log', true) !~* '^$|^none$|-read,-function$' "
+                "then set_config('pgaudit.log', current_setting('pgaudit.log') || ',-read,-function', false) end, "
+                "set_config('log_min_duration_statement', '-1', false), set_config('log_duration', 'off', false) "
                 "from (select) one left join pg_stat_wal_receiver w on w.status = 'streaming'";
         struct pg_engine *pg = pg_get_engine(d);
         PGresult *r =

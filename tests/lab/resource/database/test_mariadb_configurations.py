@@ -5,6 +5,7 @@ The configurations were written for this test after the kinds of sources that th
 import os
 import re
 import shutil
+import time
 
 import pymysql
 import pytest
@@ -265,6 +266,37 @@ def test_hardened_with_tls_on_another_port(site):
     s.survives(kept={"port": "3307", "require_secure_transport": "ON", "local_infile": "OFF"})
     status = s.sql("beta", "show slave status")[0]
     assert "/etc/mysql/cert.pem" in status and 3307 in status
+
+
+@pytest.mark.skipif(not os.path.exists(PLUGINS + "/server_audit.so"), reason="there is no server_audit in " + PLUGINS)
+def test_idle_node_writes_little_audit_log(site):
+    """After compliance guides that require a record of every statement."""
+    s = site("""plugin_load_add = server_audit
+        server_audit_logging = ON
+        server_audit_events = CONNECT,QUERY,TABLE
+        server_audit_excl_users = zabbix, backup
+        server_audit_file_path = /var/log/mysql/audit.log
+        server_audit_file_rotate_size = 50000000
+        slow_query_log_file = /var/log/mysql/slow.log
+        slow_query_log = 1
+        log-queries-not-using-indexes""")
+    s.run_without_haven()
+    s.hand_over(["adds its own accounts to server_audit_excl_users"])
+    s.writer.kill()
+
+    def read(name, log):
+        return s.c.machine(name).run("cat", "/var/log/mysql/%s.log" % log).stdout
+    for name in NODES:
+        wait_for(lambda: "to server_audit_excl_users" in s.c[name].log(), WAIT, "the change is logged")
+        assert s.sql(name, "select @@server_audit_excl_users")[0][0].startswith("zabbix, backup,")
+        began, before, slow = time.monotonic(), len(read(name, "audit")), read(name, "slow")
+        wait_for(lambda: read(name, "audit")[before:].count(",CONNECT,") >= 5, WAIT, "haven probes the server five times", 1)
+        added = read(name, "audit")[before:]
+        daily = len(added) / (time.monotonic() - began) * 86400
+        print("%s: %.1f MB a day" % (name, daily / 1e6))
+        assert daily < 20e6 and read(name, "slow") == slow, added
+        s.sql(name, "select 'audited'")
+        wait_for(lambda: "audited" in read(name, "audit"), WAIT, "other accounts are still audited")
 
 
 @pytest.mark.skipif(not os.path.exists(PLUGINS + "/file_key_management.so"), reason="there is no file_key_management in " + PLUGINS)

@@ -13,6 +13,7 @@ from lab import wait_for
 pytestmark = test_data_postgresql.pytestmark
 new, group = test_data_postgresql.new, test_data_postgresql.group
 
+PROBE = "select count(*) from pg_catalog.pg_stat_activity"
 WAITING = "select count(*) from pg_locks where not granted"
 
 
@@ -26,10 +27,24 @@ def test_the_probe_ignores_the_search_path_of_the_database(group):
 
     def probes():
         with open(alpha.log(), errors="replace", encoding="utf-8") as f:
-            return f.read().count("select count(*) from pg_catalog.pg_stat_activity")
+            return f.read().count(PROBE)
 
     wait_for(lambda: probes() >= 2, WAIT, alpha.story, 0.2)
     assert alpha.ask("select is_called from public.calls") == [(False,)]
+
+
+def test_polling_stays_out_of_the_statement_log(group):
+    for node in group("alpha", "beta").first("alpha"):
+        node.ask("alter system set log_statement = 'all'")
+        node.ask("alter system set log_min_duration_statement = 0")
+        node.ask("select pg_reload_conf()")
+
+        def log_between_probes():
+            with open(node.log(), errors="replace", encoding="utf-8") as f:
+                return f.read().split("execute <unnamed>: " + PROBE)[2:-1]
+
+        log = "".join(wait_for(log_between_probes, WAIT, node.story, 0.2))
+        assert "pg_postmaster_start_time" not in log, log
 
 
 @pytest.mark.parametrize("catalog", ["pg_db_role_setting", "pg_authid"])

@@ -226,6 +226,8 @@ static void print_changes_besides_options(struct data_context *d, const struct m
                 printf("haven enables the binary log, so accounts without the SUPER privilege can no "
                        "longer create triggers or stored functions; if an application needs to "
                        "create them, set log_bin_trust_function_creators = 1\n");
+        if (is_option_on(maria_option_value(file, "server-audit-logging")))
+                printf("haven adds its own accounts to server_audit_excl_users if the audit log would otherwise record its periodic queries\n");
         text_format(path, sizeof(path), "%s/master.info", s->data);
         if (access(path, F_OK) == 0)
                 printf("haven removes the server's own replication settings (CHANGE MASTER), so the server stops replicating from its present source\n");

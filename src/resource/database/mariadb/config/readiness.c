@@ -83,12 +83,9 @@ static void describe_promotion_blocker(struct data_context *d, const char *varia
  * otherwise stay unencrypted. */
 static void close_unencrypted_sessions(struct maria_engine *m)
 {
-        MYSQL_RES *result =
-                maria_query(m, "select id from information_schema.processlist where user like 'haven:%%'");
-
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                maria_execute(m, "kill connection %s", row[0]);
-        mysql_free_result(result);
+        maria_kill_connections(
+                m,
+                maria_query(m, "select id from information_schema.processlist where user like 'haven:%%'"));
 }
 
 /* Reads the binary log filters (binlog-do-db, binlog-ignore-db) from the running server. The server keeps the
@@ -143,6 +140,8 @@ static void check_server_settings(struct data_context *d)
                         r->restart_warning[0] = '\0';
                 r->server_pid = m->state.pid;
                 query_binlog_filter(m);
+                if (maria_flavor.exclude_from_audit != NULL)
+                        maria_flavor.exclude_from_audit(d);
         }
         mysql_free_result(result);
 }
