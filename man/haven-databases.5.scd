@@ -469,6 +469,10 @@ changed. They accept logins only from the address of _NODE_; if the node connect
 logs an event. Their password is derived from the cluster key, and is exempt from validation and expiry. haven manages the local server as
 _USER@localhost_ with Unix socket authentication.
 
+haven queries the server several times a second. If the audit plugin records such queries, haven adds _USER_ and _haven:follow:NODE_ to
+*server_audit_excl_users*, and logs an event. The audit log then has the logins of these accounts, but none of their statements. haven
+changes nothing if *server_audit_incl_users* is set, and does not add _USER_ if that name also has an account for another host.
+
 So that *max_connect_errors* cannot lock out a node, haven runs *FLUSH HOSTS* every 20 seconds while a node fails to connect.
 
 ## Readiness checks
@@ -604,8 +608,9 @@ would block its copy. haven then disconnects all clients once, and holds a globa
 
 ## Acknowledgments in MySQL
 
-A *SHUTDOWN* statement, SIGTERM and disabling semi-synchronous replication all report success for commits that the replica has not received.
-haven therefore kills a primary whose commits keep waiting, instead of shutting it down. Do not do any of the three yourself.
+A server that shuts down reports success for commits that the replica has not received. haven therefore preloads _haven-preload-mysql.so_,
+which disconnects all clients before any shutdown begins, and lets the server listen on an address that the node does not have yet. An
+AppArmor or SELinux policy must let the server load that library. Never turn *rpl_semi_sync_source_enabled* off yourself.
 
 A replica must catch up before it can be promoted if its relay log was deleted or cannot be applied, or if its machine has crashed and
 *sync_relay_log* is not 1.

@@ -48,6 +48,7 @@ def make_cluster(lab, nodes=2, settings="", options=None, contents=mysql_servers
     for node in c.nodes.values():
         node.machine.add_disk(node.state_dir + "-data", mib=32)  # haven-data's own state
     run(haven_program(), "keygen", c.key_path)
+    c.witness = witness
     if witness:
         witness.serve("lab", c.key_path)
         witness.start()

@@ -35,15 +35,16 @@ if pq.found()
     'dependencies': [child_blocking, data_ipc, libcrypto, pq.as_system()],
   }}
 endif
-if pq.found() or mariadb.found()
-  # Preloaded into PostgreSQL and MySQL, which have no sanitizer runtime. The project's other sanitizer options are then unused.
-  plugins += {'haven-freebind': {
-    'sources': files('postgresql/freebind.c'),
-    'c_args': ['-fno-sanitize=all', cc.get_supported_arguments('-Wno-unused-command-line-argument')],
-    'link_args': '-fno-sanitize=all',
-  }}
+# Preloaded into PostgreSQL and MySQL, which have no sanitizer runtime. The project's other sanitizer options are then unused.
+preloaded = {
+  'c_args': ['-fno-sanitize=all', cc.get_supported_arguments('-Wno-unused-command-line-argument')],
+  'link_args': '-fno-sanitize=all',
+}
+if pq.found()
+  plugins += {'haven-freebind': preloaded + {'sources': files('postgresql/freebind.c')}}
 endif
 if mariadb.found()
+  plugins += {'haven-preload-mysql': preloaded + {'sources': files('postgresql/freebind.c', 'mysql/shutdown_guard.c')}}
   # The MySQL engine links the parts of this library that it shares with MariaDB (mariadb/flavor.h).
   maria_dependencies = [child_blocking, data_ipc, sodium, mariadb.as_system()]
   maria_lib = static_library('maria', files('mariadb/accounts.c',

@@ -53,8 +53,8 @@ static bool remove_overriding_variables(struct data_context *d)
         return r == 0;
 }
 
-/* Returns the environment entry that lets the server listen on a virtual IP that another node has. */
-static char *preload_freebind(void)
+/* Returns the environment entry that preloads postgresql/freebind.c and shutdown_guard.c. */
+static char *preload_entry(void)
 {
         static char entry[3 * DATA_PATH_SIZE];
         const char *others = data_unit_getenv("LD_PRELOAD");
@@ -64,8 +64,8 @@ static char *preload_freebind(void)
 
         if (slash == NULL)
                 return NULL;
-        text_format(entry, sizeof(entry), "LD_PRELOAD=%.*s/haven-freebind.so %s", (int)(slash - self), self,
-                    others != NULL ? others : "");
+        text_format(entry, sizeof(entry), "LD_PRELOAD=%.*s/haven-preload-mysql.so %s", (int)(slash - self),
+                    self, others != NULL ? others : "");
         return entry;
 }
 
@@ -91,7 +91,7 @@ bool mysqld_prepare_start(struct data_context *d, char **ret_environment)
         maria_get_engine(d)->account_missing |= !maria_data_belongs_to_group(&d->settings);
         (void)mkdir(maria_private_path(&d->settings, "", path), 0700);
         sync_last_binlog(&maria_get_engine(d)->config);
-        *ret_environment = preload_freebind();
+        *ret_environment = preload_entry();
         return remove_overriding_variables(d);
 }
 

@@ -41,6 +41,8 @@ def start(make):
         c = make(*arguments, **named)
         c.start(timeout=PATIENCE)
         wait_synchronous(c)
+        if c.witness:  # A new witness does not vote for several failure timeouts.
+            c.witness.wait_state("lab", "voter", timeout=PATIENCE)
         return c
     return one
 
@@ -165,6 +167,25 @@ def test_a_stop_does_not_acknowledge_a_waiting_commit(start):
         with pytest.raises(pymysql.err.OperationalError):
             insert.result(timeout=PATIENCE)
     c.haven("start", GROUP, check=False)
+    c.wait_group(GROUP, timeout=PATIENCE)
+    wait_synchronous(c)
+    wait_until_equal(c, "shop.customers")
+
+
+@pytest.mark.parametrize("means", ["statement", "signal"])
+def test_a_shutdown_outside_haven_does_not_acknowledge_a_waiting_commit(start, means):
+    c = start(settings="synchronous-strict = yes")
+    alpha = c.machine("alpha")
+    server = alpha.pids("mysqld")
+    with unreplicated(c), waiting_commit(c, "alpha", "unconfirmed") as insert:
+        if means == "statement":
+            try_to_ask(alpha, "shutdown")
+        else:
+            alpha.run("sh", "-c", "kill $(cat %s/haven.pid)" % DATA)
+        with pytest.raises(pymysql.err.OperationalError):
+            insert.result(timeout=PATIENCE)
+    wait(c, lambda: alpha.pids("mysqld") != server, "the server exits")
+    assert "Shutdown complete" in alpha.run("sh", "-c", "cat %s-data/*/mysql.log" % c["alpha"].state_dir).stdout
     c.wait_group(GROUP, timeout=PATIENCE)
     wait_synchronous(c)
     wait_until_equal(c, "shop.customers")
