@@ -1,6 +1,7 @@
 /* Decides when a readiness check runs, and when its result is reported as a problem. */
 #include "base/problem/readiness.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <stdarg.h>
@@ -13,14 +14,6 @@
 #define RESULT_OVERDUE_AFTER span_s(10)
 /* If a probe's result is overdue by this much, the missing result is reported as a confirmed problem. */
 #define PROBE_HANG_TIMEOUT span_s(30)
-
-/* Manual: A readiness check has returned no result for 30 s, usually because a disk or a program hangs. */
-static const struct problem_type readiness_unknown = {
-        .code = "readiness-unknown",
-        .severity = SEVERITY_WARNING,
-        .unknown = true,
-        .remedy = "look for a hung disk, device or program on that node",
-};
 
 static span next_probe_delay(const struct readiness_check *c)
 {
@@ -96,7 +89,7 @@ struct problem *readiness_report(const struct readiness_check *c, const struct p
         }
         if (!c->has_result || instant_reached(to->now, instant_add(expected, RESULT_OVERDUE_AFTER))) {
                 struct problem *p = problem_raise(
-                        to, &readiness_unknown, "the self-test of %s has %s", c->subject,
+                        to, &problem_readiness_unknown, "the self-test of %s has %s", c->subject,
                         hangs ? "returned no result for more than 30 s" : "not returned a result yet");
                 p->confirmed = hangs;
                 if (!hangs)

@@ -2,11 +2,17 @@
  * problem_raise(). */
 #include "base/problem/table.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
+
+#define PROBLEM(name, code, severity, ...)                                                                   \
+        const struct problem_type name = {code, SEVERITY_##severity, __VA_ARGS__};
+#include "base/problem/problems.def"
+#undef PROBLEM
 
 struct entry {
         struct problem problem;
@@ -25,14 +31,6 @@ struct problem_table {
         /* A dummy that problem_raise() returns for a duplicate, or for a problem that does not fit into the
          * table. */
         struct problem discarded;
-};
-
-/* Manual: A node has more than 127 problems, and reports only the most severe ones. Severity: highest
- * omitted. */
-static const struct problem_type problems_omitted = {
-        .code = "problems-omitted",
-        .severity = SEVERITY_WARNING,
-        .remedy = "fix the listed problems to make room in the list for the omitted ones",
 };
 
 struct problem_table *problem_table_new(void)
@@ -58,7 +56,7 @@ static void record_omitted_problem(struct problem_table *t, enum problem_severit
  * less severe problem is reused. */
 static struct entry *new_entry(struct problem_table *t, const struct problem_type *type)
 {
-        if (t->count < PROBLEM_REPORT_ENTRIES_MAX - (type != &problems_omitted)) {
+        if (t->count < PROBLEM_REPORT_ENTRIES_MAX - (type != &problem_problems_omitted)) {
                 struct entry *e = malloc(sizeof(*e));
                 if (e)
                         t->entry[t->count++] = e;
@@ -66,7 +64,7 @@ static struct entry *new_entry(struct problem_table *t, const struct problem_typ
         }
         for (size_t i = t->count; i-- > 0;) {
                 struct entry *e = t->entry[i];
-                if (e->type == &problems_omitted || e->type->severity >= type->severity)
+                if (e->type == &problem_problems_omitted || e->type->severity >= type->severity)
                         continue;
                 if (e->raised)
                         record_omitted_problem(t, e->problem.severity);
@@ -134,7 +132,7 @@ int problem_table_end_pass(const struct problem_sink *to, struct problem_list *r
         int error = 0;
 
         if (t->omitted > 0)
-                problem_raise(to, &problems_omitted,
+                problem_raise(to, &problem_problems_omitted,
                               "this node has more problems than it can list; %zu are omitted", t->omitted)
                         ->severity = t->omitted_severity;
         t->omitted = 0;

@@ -5,6 +5,7 @@
 #include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 
@@ -25,15 +26,6 @@
 #define HANDOVER_TIMEOUT_MS 15000
 
 #define WEB_ARGUMENTS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
-
-/* Manual: haven-web has exited, hangs or cannot open a port, so load balancers may get no answer. The
- * problem clears when haven-web has worked for 10 s. */
-static const struct problem_type web_server_failed = {
-        .code = "web-server-failed",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "fix the error that haven-web reports in that node's log; havend restarts haven-web automatically",
-};
 
 struct web_process {
         struct supervised helper; /* haven-web, which sends reports (tools/web/lifecycle.h) */
@@ -298,7 +290,7 @@ void core_raise_web_problems(struct core *core, const struct problem_sink *to)
                 check_web_server(w, to->now);
         about.object = "process haven-web";
         if (w->failure[0])
-                problem_raise(&about, &web_server_failed, "%s", w->failure);
+                problem_raise(&about, &problem_web_server_failed, "%s", w->failure);
 }
 
 bool core_is_web_process(const struct core *core, pid_t pid)

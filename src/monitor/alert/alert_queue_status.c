@@ -3,6 +3,7 @@
 #include "monitor/alert/alert_queue_internal.h"
 
 #include "base/duration.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <stdio.h>
@@ -12,36 +13,6 @@
 #define DROPPED_ALERT_WARNING_DURATION span_s(900)
 
 enum { PENDING_INFORMATIONAL = 1, PENDING_FAILURE = 2 };
-
-/* Manual: The delivery of a pending notification has been failing for 10 s. */
-static const struct problem_type alert_undelivered = {
-        .code = "alert-undelivered",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy =
-                "make sure that the mail server, URL or program in the alert section is correct and working; "
-                "'haven reload' retries the delivery at once",
-};
-
-/* Manual: The notification of a failure is waiting because the alert has reached its rate limit (setting
- * `most`). */
-static const struct problem_type alert_rate_limited = {
-        .code = "alert-rate-limited",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy =
-                "run 'haven events --all' to see the failures that have not been sent yet, or raise the rate "
-                "limit (setting 'most' in the alert section)",
-};
-
-/* Manual: A notification was rejected permanently, or the queue was full. The problem clears when the node
- * next delivers that alert, or after 15 minutes. */
-static const struct problem_type alert_dropped = {
-        .code = "alert-dropped",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "read the dropped notifications in that node's log and in 'haven events --all'; this warning clears after the next successful delivery, or after 15 minutes",
-};
 
 /* A summary of the pending notifications. */
 struct queue_summary {
@@ -158,7 +129,7 @@ static void raise_rate_limit_problems(const struct alert_queue *d, const struct 
                     alert_queue_rate_limit_delay(d, a, false).us == 0)
                         continue;
                 text_format(object, sizeof(object), "alert %s", a->name);
-                problem_raise(&about, &alert_rate_limited,
+                problem_raise(&about, &problem_alert_rate_limited,
                               "notifications of failures are delayed by the rate limit of %d messages in %s",
                               a->most, duration_format(a->most_window, window));
         }
@@ -173,11 +144,11 @@ void alert_queue_report_problems(const struct alert_queue *d, const struct probl
         for (const struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
                 text_format(object, sizeof(object), "alert %s", t->name);
                 if (d->role != ALERT_QUEUE_STANDBY && is_delivery_failing(t))
-                        problem_raise(&about, &alert_undelivered, "notifications cannot be delivered: %s",
-                                      t->last_error);
+                        problem_raise(&about, &problem_alert_undelivered,
+                                      "notifications cannot be delivered: %s", t->last_error);
                 if (count_recently_dropped(t, to->now) > 0)
                         problem_raise(
-                                &about, &alert_dropped,
+                                &about, &problem_alert_dropped,
                                 "number of notifications that were dropped, because the recipient rejected them or the queue was full: %u",
                                 t->dropped);
         }

@@ -3,6 +3,7 @@
 #include "monitor/alert/delivery_probe.h"
 
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "monitor/alert/delivery.h"
 
@@ -18,16 +19,6 @@
 /* Upper limit of the time between probes while the mail server rejects the login. That time doubles with each
  * rejection, because repeated failed logins can lock the account. */
 #define LOGIN_RETRY_INTERVAL_MAX span_s(900)
-
-/* Manual: A test shows that a node would be unable to deliver an alert. Every node checks each alert's
- * destination every 35 s without sending a message; see haven-alerts(7). */
-static const struct problem_type alert_not_ready = {
-        .code = "alert-not-ready",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "make sure that the mail server, URL or program in the alert section is correct and working; "
-                "'haven reload' repeats the check at once",
-};
 
 struct alert_probe {
         struct alert_probes *probes;
@@ -88,7 +79,7 @@ static void on_probe_done(void *user, enum delivery_result end, const char *why,
                         ? span_min(span_multiply(p->check.retry_interval, 2), LOGIN_RETRY_INTERVAL_MAX)
                         : PROBE_INTERVAL;
         if (end != DELIVERY_SUCCEEDED) {
-                readiness_record_failure(&p->check, now, &alert_not_ready,
+                readiness_record_failure(&p->check, now, &problem_alert_not_ready,
                                          "this node cannot deliver alerts: %s", why);
                 return;
         }

@@ -2,6 +2,7 @@
 #include "quorum/fence/prober.h"
 
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
 #include "config/validate/fence_targets.h"
@@ -73,65 +74,6 @@ struct fence_prober {
         char invalid_device[NAME_SIZE], error[PROBLEM_TEXT_SIZE];
 };
 
-/* Manual: The periodic query of a fence device has failed or timed out. */
-static const struct problem_type device_failed = {
-        .code = "fence-device-failed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "check the fence device, its network connection, and the options and password in its fence section",
-};
-
-/* Manual: The fence agent is not installed, its user does not exist, or its password file cannot be used. */
-static const struct problem_type agent_unusable = {
-        .code = "fence-agent-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "on the node that cannot run the fence agent, install the agent, or correct the agent's password file or user account",
-};
-
-/* Manual: A fence device reports that an online node is off. The plug or address belongs to another
- * machine, or one power supply of the node is switched off. */
-static const struct problem_type outlet_off = {
-        .code = "fence-outlet-off",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "check that the plug and address in the fence section identify the power outlet of that node and not of another machine; if they are correct, switch the outlet on",
-};
-
-/* Manual: A STONITH plugin or a device with `list-nodes = yes` does not list the node. With `list-nodes =
- * yes`, the problem is reported only if every fencing `level` has a device that does not list the node. */
-static const struct problem_type not_listed = {
-        .code = "fence-node-not-listed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "correct the host list in the device or in its options, map the node to a listed name with the 'plug' setting, or remove the node from this fence section",
-};
-
-/* Manual: A fence section uses the STONITH plugin `null`, `ssh` or `external/ssh`, which can report
- * success while the node is running. */
-static const struct problem_type test_plugin = {
-        .code = "fence-test-plugin",
-        .severity = SEVERITY_WARNING,
-        .remedy = "replace the fence section with one for a device that cuts the power",
-};
-
-/* Manual: A poison pill would not reset the node: the disk cannot be read and written, `haven-pill` does
- * not run on the node, or the node has no suitable watchdog. */
-static const struct problem_type pill_failed = {
-        .code = "fence-pill-failed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "make sure that both nodes can read and write the shared disk used for fencing and have an armed watchdog; see 'haven disk show' and the log of havend",
-};
-
-/* Manual: havend has started with fence sections that `haven check` refuses: two nodes share an outlet or
- * a BMC, or `arbiter fence` relies on an agent that revokes storage access instead of cutting the power. */
-static const struct problem_type config_unsafe = {
-        .code = "fence-config-unsafe",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "correct the errors that 'haven check' lists, on all nodes, and run 'haven reload'",
-};
-
 /* --- Running one query --- */
 
 static span random_jitter(void)
@@ -183,14 +125,15 @@ static void record_failure(struct device_probe *q, enum fence_agent_result resul
 {
         if (result == AGENT_NODE_IS_OFF)
                 readiness_record_failure(
-                        &q->check, now, &outlet_off,
+                        &q->check, now, &problem_fence_outlet_off,
                         "the device reports that the node is off, although the node is online (%s)", text);
         else if (result == AGENT_NOT_LISTED)
-                readiness_record_failure(&q->check, now, &not_listed, "%s", text);
+                readiness_record_failure(&q->check, now, &problem_fence_node_not_listed, "%s", text);
         else
                 readiness_record_failure(&q->check, now,
-                                         q->agent->self_confirming ? &pill_failed : &device_failed, "%s",
-                                         text);
+                                         q->agent->self_confirming ? &problem_fence_pill_failed
+                                                                   : &problem_fence_device_failed,
+                                         "%s", text);
 }
 
 static void on_agent_result(void *user, enum fence_agent_result result, const char *text);
@@ -257,8 +200,8 @@ static void start_query(struct device_probe *q, const struct fence_agent *a, ins
                 release_agent(q);
                 q->remedy =
                         "check that the agent can be executed, and that the node has not run out of memory, processes or file descriptors";
-                readiness_record_failure(&q->check, now, &agent_unusable, "cannot start the agent: %s",
-                                         strerror(-error));
+                readiness_record_failure(&q->check, now, &problem_fence_agent_unusable,
+                                         "cannot start the agent: %s", strerror(-error));
         }
 }
 
@@ -345,7 +288,7 @@ static void start_probe_if_due(struct device_probe *q, const struct fence_prober
         } else {
                 q->check.retry_interval = RETRY_INTERVAL;
                 q->remedy = remedy_for_agent_setup_error(error);
-                readiness_record_failure(&q->check, to.now, &agent_unusable, "%s", text);
+                readiness_record_failure(&q->check, to.now, &problem_fence_agent_unusable, "%s", text);
         }
         fence_agent_wipe(&a);
 }
@@ -417,7 +360,7 @@ static bool has_working_fence_level(const struct fence_prober *p, const char *no
 
 static bool is_node_unlisted(const struct device_probe *q)
 {
-        return q->may_omit && q->check.failures > 0 && q->check.type == &not_listed;
+        return q->may_omit && q->check.failures > 0 && q->check.type == &problem_fence_node_not_listed;
 }
 
 /* Returns true if there is at least one fencing level in which no device is known to omit the node from its
@@ -458,9 +401,9 @@ static void report_probe_problem(const struct device_probe *q, const struct prob
          * is reported as off while the node is online, because the outlet may belong to another machine.
          * Fencing would then succeed at that level without stopping the node, and would never reach the
          * working level. */
-        if (check.type != &outlet_off && has_working_fence_level(q->prober, q->node))
+        if (check.type != &problem_fence_outlet_off && has_working_fence_level(q->prober, q->node))
                 problem->severity = SEVERITY_WARNING;
-        if (check.type == &agent_unusable)
+        if (check.type == &problem_fence_agent_unusable)
                 problem_set_remedy(problem, "on %s, %s", own->node, q->remedy);
         else if (q->refusals >= LOGIN_FAILURES_MAX)
                 problem_set_remedy(
@@ -495,14 +438,14 @@ static void report_config_problems(struct fence_prober *p, const struct config *
                 if (!fence_agent_is_test_only(f->agent))
                         continue;
                 text_format(object, sizeof(object), "fence %s", f->name);
-                problem_raise(&to, &test_plugin,
+                problem_raise(&to, &problem_fence_test_plugin,
                               "%s is meant for tests, and can report success while the node is running",
                               f->agent);
         }
         if (!p->error[0])
                 return;
         text_format(object, sizeof(object), "fence %s", p->invalid_device);
-        problem_raise(&to, &config_unsafe, "%s", p->error);
+        problem_raise(&to, &problem_fence_config_unsafe, "%s", p->error);
 }
 
 void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *view,

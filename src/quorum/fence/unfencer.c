@@ -3,6 +3,7 @@
 #include "quorum/fence/unfencer.h"
 
 #include "base/file.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/unfence.h"
 #include "quorum/fence/agent.h"
@@ -63,34 +64,6 @@ struct unfencer {
         enum unfencer_storage_use use;
         const char *obstacle;
         bool out_of_memory;
-};
-
-/* Manual: The action `on` of a fence device with `unfence = yes` has failed, so the node starts no group
- * with `exclusive = data`. */
-static const struct problem_type unfence_failed = {
-        .code = "unfence-failed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "on that node, check that the fence agent is installed and that the storage is reachable; haven keeps trying, and 'haven reload' tries at once",
-};
-
-/* Manual: The node has not enabled its access to shared storage (unfencing) since havend started, so it
- * starts no group with `exclusive = data`. The node has no quorum, its configuration differs from that of
- * the active node, or such a group might still be running on it. */
-static const struct problem_type unfence_postponed = {
-        .code = "unfence-postponed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 15,
-        .remedy =
-                "give all nodes the same configuration, restore the quorum, and move or stop the groups with exclusive = data on that node",
-};
-
-/* Manual: A fence device with `unfence = yes` reports that this node is off. The node was fenced, or the
- * storage has lost its registration. */
-static const struct problem_type access_revoked = {
-        .code = "storage-access-revoked",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "reboot that node, or stop and start havend on it ('haven restart' is not sufficient)",
 };
 
 /* --- The record of a successful unfencing --- */
@@ -338,14 +311,14 @@ void unfencer_report_problems(struct unfencer *u, const struct problem_sink *to)
         for (const struct device_access *a = u->first; a; a = a->next) {
                 text_format(object, sizeof(object), "fence %s", a->device);
                 if (a->state == ACCESS_FAILED)
-                        problem_raise(&about, &unfence_failed, "cannot get access to the storage: %s",
+                        problem_raise(&about, &problem_unfence_failed, "cannot get access to the storage: %s",
                                       a->cause);
                 else if (a->state == ACCESS_REVOKED && a->unfenced)
                         problem_raise(
-                                &about, &access_revoked,
+                                &about, &problem_storage_access_revoked,
                                 "the node was fenced, or the storage has lost its registration, so it can neither use the storage nor fence other nodes");
                 else if (!has_usable_storage_access(a))
-                        problem_raise(&about, &unfence_postponed,
+                        problem_raise(&about, &problem_unfence_postponed,
                                       "the node has not been unfenced yet, because %s",
                                       u->obstacle ? u->obstacle : "the fence agent has not finished");
         }

@@ -2,6 +2,7 @@
  * it is active, and failed readiness checks while it is on standby. */
 #include "resource/director/director_internal.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -12,48 +13,6 @@
 /* Real servers with USE_ONCE_HEALTHY count as down until their first check succeeds. If a virtual service is
  * down only for that reason, its problem stays unconfirmed for this long. */
 #define FIRST_CHECK_GRACE_US span_s(30).us
-
-/* Manual: A virtual service has fewer real servers in use than its `quorum` setting requires, or none.
- * Drained servers are not in use. */
-static const struct problem_type virtual_service_down = {
-        .code = "virtual-service-down",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 3,
-        .remedy =
-                "repair the real servers, or run 'haven undrain' for those that are drained; 'haven lvs' on the active node shows their state",
-};
-
-/* Manual: A real server fails a health check of the active director. A server that is drained or in
- * maintenance, or whose virtual service is down, is not listed. */
-static const struct problem_type real_server_down = {
-        .code = "real-server-down",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 3,
-        .remedy = "repair the server, or drain it with 'haven drain' while it is out of service",
-};
-
-/* Manual: The active director cannot update its IPVS or nftables table, or packet forwarding is disabled
- * on its node. */
-static const struct problem_type director_not_forwarding = {
-        .code = "director-not-forwarding",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 5,
-        .remedy =
-                "correct the reported error on the active node ('dmesg' may show IPVS or nftables details); "
-                "haven retries automatically. To restore the service sooner, move the group to another node "
-                "with 'haven move'",
-};
-
-/* Manual: A standby node cannot use IPVS or nftables, or packet forwarding is disabled there although a
- * real server needs it. */
-static const struct problem_type director_not_ready = {
-        .code = "director-not-ready",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "correct the reported error on that node; 'ipvsadm -Ln' (IPVS) or 'nft list tables' "
-                "(nftables) shows whether the kernel supports load balancing. haven repeats the check automatically",
-};
 
 /* ---- the active director ---- */
 
@@ -103,8 +62,9 @@ static void raise_service_down_problem(const struct director *d, size_t service,
         text_format(object, sizeof(object), "virtual %s", lb_service_key_format(&p->service.key, name));
         about.object = object;
         struct problem *problem = problem_raise(
-                &about, &virtual_service_down, "%s has %zu of %zu real servers in use and requires %u%s%s%s",
-                name, farm_count_usable_servers(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
+                &about, &problem_virtual_service_down,
+                "%s has %zu of %zu real servers in use and requires %u%s%s%s", name,
+                farm_count_usable_servers(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
                 p->has_fallback ? "; the fallback server answers the clients instead" : "",
                 failure[0] ? "; " : "", failure);
         if (unchecked && !failure[0] && to->wall_us - problem->since_us < FIRST_CHECK_GRACE_US)
@@ -138,7 +98,7 @@ static bool raise_server_down_problems(const struct director *d, size_t service,
                 listed->server[listed->count++] = r;
                 text_format(object, sizeof(object), "real %s", lb_endpoint_format(&r->ip, r->port, name));
                 if (describe_failure(d, service, i, failure))
-                        problem_raise(&about, &real_server_down, "%s", failure);
+                        problem_raise(&about, &problem_real_server_down, "%s", failure);
         }
         return true;
 }
@@ -161,12 +121,12 @@ static void raise_service_and_server_problems(const struct director *d, const st
         }
         if (down > SEPARATE_PROBLEMS_MAX)
                 problem_raise(
-                        &cluster, &virtual_service_down,
+                        &cluster, &problem_virtual_service_down,
                         "%zu virtual services are down, of which only %d are listed as separate problems; 'haven lvs' on the active node shows all of them",
                         down, SEPARATE_PROBLEMS_MAX);
         if (!all_listed)
                 problem_raise(
-                        &cluster, &real_server_down,
+                        &cluster, &problem_real_server_down,
                         "more than %d real servers are down, and the rest are not listed as separate problems; 'haven lvs' on the active node shows all of them",
                         SEPARATE_PROBLEMS_MAX);
 }
@@ -179,7 +139,7 @@ static void on_nft_probed(void *user, int error, const char *text)
 
         d->nft_probe = NULL;
         if (error)
-                readiness_record_failure(&d->readiness, instant_now(), &director_not_ready,
+                readiness_record_failure(&d->readiness, instant_now(), &problem_director_not_ready,
                                          "cannot use nftables: %s", text);
         else
                 readiness_record_success(&d->readiness, instant_now());
@@ -207,15 +167,15 @@ static void start_readiness_check(struct director *d, instant now)
         bool nft = d->backend == &director_nft_backend;
 
         if ((nft && !plan_is_supported_by_nft(d->plan, why)) || lacks_required_forwarding(d, now, why)) {
-                readiness_record_failure(&d->readiness, now, &director_not_ready, "%s", why);
+                readiness_record_failure(&d->readiness, now, &problem_director_not_ready, "%s", why);
         } else if (!nft) {
                 readiness_record_success(&d->readiness, now);
         } else {
                 int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_READ_DIGEST,
                                           NULL, 0, on_nft_probed, d, &d->nft_probe);
                 if (error)
-                        readiness_record_failure(&d->readiness, now, &director_not_ready, "cannot run %s: %s",
-                                                 d->nft.program, strerror(-error));
+                        readiness_record_failure(&d->readiness, now, &problem_director_not_ready,
+                                                 "cannot run %s: %s", d->nft.program, strerror(-error));
         }
 }
 
@@ -224,10 +184,10 @@ void director_report_problems(struct director *d, const struct problem_sink *to)
         if (d->active) {
                 readiness_record_success(&d->readiness, to->now);
                 if (director_error_text(d)[0])
-                        problem_raise(to, &director_not_forwarding, "%s", director_error_text(d));
+                        problem_raise(to, &problem_director_not_forwarding, "%s", director_error_text(d));
                 raise_service_and_server_problems(d, to);
         } else if (director_maintains_table(d) && d->error_text[0]) {
-                problem_raise(to, &director_not_ready, "%s", d->error_text);
+                problem_raise(to, &problem_director_not_ready, "%s", d->error_text);
         } else {
                 if (!d->nft_probe && d->task != TASK_START && readiness_begin_if_due(&d->readiness, to))
                         start_readiness_check(d, to->now);

@@ -4,6 +4,7 @@
 
 #include "base/child/worker.h"
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "resource/engine/group/group.h"
 #include "resource/engine/prerequisites_probe.h"
@@ -35,51 +36,14 @@ struct prerequisites {
 static struct probe_job *job_queue;
 static int thread_count;
 
-/* Manual: A program, script or agent that a group needs is missing or not executable on a node. A missing
- * or non-executable interpreter is also reported. Severity: `redundancy-lost`; `warning` for `notify` and
- * command checks. */
-static const struct problem_type program_unusable = {
-        .code = "program-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "on that node, make sure that the program and its interpreter are installed and executable, and that a script begins with #! and has Unix (LF) line endings",
-};
-
-/* Manual: The user of a resource or of a command check does not exist on a node, or the name service
- * cannot look it up. Severity: `redundancy-lost`; `warning` for command checks. */
-static const struct problem_type user_missing = {
-        .code = "user-missing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "create the user on that node, or repair the node's name service",
-};
-
-/* Manual: A directory or file that a resource needs is missing or inaccessible on a node. */
-static const struct problem_type path_unusable = {
-        .code = "path-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "create the directory or file on that node, or correct its permissions",
-};
-
-/* Manual: A device that a resource needs does not exist on a node. */
-static const struct problem_type device_missing = {
-        .code = "device-missing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "on that node, attach the device or load its kernel module; if it is the wrong device, correct its name in the configuration",
-};
-
 static const struct problem_type *const prerequisite_problem_types[] = {
-        [PREREQUISITE_PROGRAM] = &program_unusable,
-        [PREREQUISITE_USER] = &user_missing,
-        [PREREQUISITE_RUN_AS] = &user_missing,
-        [PREREQUISITE_DIRECTORY] = &path_unusable,
-        [PREREQUISITE_DEVICE] = &device_missing,
-        [PREREQUISITE_FILE] = &path_unusable,
-        [PREREQUISITE_SYSTEMD_PROGRAM] = &program_unusable,
+        [PREREQUISITE_PROGRAM] = &problem_program_unusable,
+        [PREREQUISITE_USER] = &problem_user_missing,
+        [PREREQUISITE_RUN_AS] = &problem_user_missing,
+        [PREREQUISITE_DIRECTORY] = &problem_path_unusable,
+        [PREREQUISITE_DEVICE] = &problem_device_missing,
+        [PREREQUISITE_FILE] = &problem_path_unusable,
+        [PREREQUISITE_SYSTEMD_PROGRAM] = &problem_program_unusable,
 };
 
 /* ---- Paths that other resources provide ---- */

@@ -14,7 +14,7 @@ PAGE = (ROOT / "docs/events-and-metrics.md").read_text(encoding="utf-8")
 def copy(tmp_path: Path) -> Path:
     """A tree with the generator, its pages and some of its sources."""
     for path in ("packaging/make-reference", "docs/problems.md", "docs/events-and-metrics.md", "src/cluster/reason_code.c",
-                 "src/api/error.c", "src/tools/web/metric_list.def", "src/daemon/core/problems/links.c"):
+                 "src/api/error.c", "src/tools/web/metric_list.def", "src/base/problem/problems.def"):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / path, tmp_path / path)
     assert generate(tmp_path).returncode == 0
@@ -94,7 +94,7 @@ def test_generated_tables_are_up_to_date() -> None:
 @pytest.mark.parametrize("path, old, new", [
     ("src/cluster/reason_code.c", "@node: ", "@node: Changed. "),
     ("src/api/error.c", "/* Manual: ", "/* Manual: Changed. "),
-    ("src/daemon/core/problems/links.c", "/* Manual: ", "/* Manual: Changed. "),
+    ("src/base/problem/problems.def", "/* Manual: ", "/* Manual: Changed. "),
     ("src/tools/web/metric_list.def", "Always 1.", "Changed. ")])
 def test_changed_description_fails_the_check_until_the_tables_are_generated(copy: Path, path: str, old: str, new: str) -> None:
     (copy / path).write_text((copy / path).read_text(encoding="utf-8").replace(old, new), encoding="utf-8")
@@ -105,9 +105,9 @@ def test_changed_description_fails_the_check_until_the_tables_are_generated(copy
 
 
 def test_problem_without_a_description_is_refused(copy: Path) -> None:
-    (copy / "src/new.c").write_text('static const struct problem_type p = {.code = "new", .severity = SEVERITY_WARNING};', encoding="utf-8")
+    (copy / "src/base/problem/problems.def").write_text('PROBLEM(problem_new, "new", WARNING)', encoding="utf-8")
     done = generate(copy)
-    assert done.returncode == 1 and "src/new.c: 'new' needs a comment" in done.stderr
+    assert done.returncode == 1 and "problems.def: 'new' needs a comment" in done.stderr
 
 
 def test_the_dashboard_compares_existing_codes() -> None:

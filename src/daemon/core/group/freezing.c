@@ -3,6 +3,7 @@
 #include "daemon/core/group/freezing.h"
 
 #include "base/duration.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/append.h"
 #include "cluster/timing/restart_cost.h"
@@ -11,26 +12,6 @@
 #include <string.h>
 
 #define CHECK_INTERVAL span_s(1)
-
-/* Manual: A group sets `freeze-timeout` or `failover-delay`, but a node [cannot
- * freeze](disturbances.md#checking-whether-a-group-can-be-frozen) one of the group's services or
- * processes. */
-static const struct problem_type freeze_unavailable = {
-        .code = "freeze-unavailable",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 5,
-        .remedy =
-                "remove the cause, or set freeze-timeout = 0s in the group to accept that a short disturbance restarts it",
-};
-
-/* Manual: A node was [paused](timeouts.md#repeated-pauses) three times within 24 hours, for example by
- * snapshots of its virtual machine. The warning ends 24 hours after the first of the last three pauses. */
-static const struct problem_type node_paused_repeatedly = {
-        .code = "node-paused-repeatedly",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "find out what pauses the machine, such as snapshots, live migrations, swapping or an overloaded host; the warning ends when fewer than 3 pauses lie within the last 24 hours",
-};
 
 /* Returns whether a resource keeps this node from freezing the group, and describes the cause in `text`. */
 static bool find_local_freeze_obstacle(const struct core *core, int group, char *text, size_t size)
@@ -165,7 +146,7 @@ static void warn_if_group_unfreezable(const struct core *core, int group, const 
         text_format(object, sizeof(object), "group %s", g->name);
         about.group = g->name;
         about.object = object;
-        problem_raise(&about, &freeze_unavailable, "%s cannot be frozen: %s", g->name, why);
+        problem_raise(&about, &problem_freeze_unavailable, "%s cannot be frozen: %s", g->name, why);
 }
 
 void core_freezing_raise_problems(const struct core *core, const struct problem_sink *to)
@@ -177,7 +158,7 @@ void core_freezing_raise_problems(const struct core *core, const struct problem_
                 warn_if_group_unfreezable(core, g, to);
         if (longest.us)
                 problem_raise(
-                        to, &node_paused_repeatedly,
+                        to, &problem_node_paused_repeatedly,
                         "%s was paused at least %d times in the last 24 hours; the longest of the last %d pauses took %s",
                         to->node, PAUSES_REPEAT_THRESHOLD, PAUSES_REPEAT_THRESHOLD,
                         duration_format(longest, text));

@@ -2,21 +2,13 @@
  * in advance, as the note "mac NETWORK NODE", so that a new owner can forward from its first packet on. */
 #include "daemon/core/group/keep.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <netinet/ether.h>
 #include <string.h>
 
 #define NOTE_NAME_SIZE (IP_TEXT_SIZE + NAME_SIZE + 16)
-
-/* Manual: A group has `keep-connections`, but the node cannot keep or forward the connections of a virtual IP. A
- * switchover still works, but resets them. */
-static const struct problem_type connections_not_kept = {
-        .code = "connections-not-kept",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy = "correct the reported cause, or remove 'keep-connections' from the group",
-};
 
 static const char *format_note_name(const struct core *core, const struct config_resource *r, int node,
                                     char name[static NOTE_NAME_SIZE])
@@ -119,7 +111,7 @@ static void raise_group_problem(struct core *core, int group, struct problem_sin
                 struct address *a =
                         r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : NULL;
                 if (a && find_obstacle(core, group, r, a, text)) {
-                        problem_raise(&to, &connections_not_kept,
+                        problem_raise(&to, &problem_connections_not_kept,
                                       "a switchover to or from %s resets the connections of %s: %s", to.node,
                                       r->name, text);
                         return;

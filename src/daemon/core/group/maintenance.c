@@ -2,17 +2,10 @@
  * and in the list of problems. */
 #include "daemon/core/group/maintenance.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/append.h"
 #include "cluster/groups/maintenance.h"
-
-/* Manual: The cluster, a node, a group or a resource is in maintenance, so haven does not recover it after
- * a failure. */
-const struct problem_type core_maintenance_problem = {
-        .code = "maintenance",
-        .severity = SEVERITY_WARNING,
-        .remedy = "run 'haven maintenance off' when the work is finished",
-};
 
 static struct suspension get_group_suspension(const struct core *core, int group)
 {
@@ -158,13 +151,13 @@ static void raise_group_maintenance_warning(const struct core *core, int group, 
         text_format(object, sizeof(object), "group %s", g->name);
         if (own.resource)
                 set_maintenance_off_remedy(
-                        problem_raise(&about, &core_maintenance_problem,
+                        problem_raise(&about, &problem_maintenance,
                                       "resource %s of group %s is in maintenance: haven does not recover it",
                                       resource_name(g, own.resource), g->name),
                         "group", g->name);
         else
                 set_maintenance_off_remedy(
-                        problem_raise(&about, &core_maintenance_problem,
+                        problem_raise(&about, &problem_maintenance,
                                       "group %s is in maintenance: haven does not start, stop, move or "
                                       "recover it",
                                       g->name),
@@ -182,7 +175,7 @@ static void raise_node_maintenance_warning(const struct core *core, int node, co
                 return;
         text_format(object, sizeof(object), "node %s", about.node);
         set_maintenance_off_remedy(
-                problem_raise(&about, &core_maintenance_problem,
+                problem_raise(&about, &problem_maintenance,
                               "%s is in maintenance: its groups do not fail over, and no group fails over "
                               "to it",
                               about.node),

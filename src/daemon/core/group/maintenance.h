@@ -4,10 +4,6 @@
 
 #include "daemon/core/core.h"
 
-/* The problem type for all forms of maintenance. The default remedy applies to maintenance of the whole
- * cluster. */
-extern const struct problem_type core_maintenance_problem;
-
 /* Tells the resource engine which groups and resources are in maintenance mode, and must therefore not be
  * started, stopped or recovered. */
 void core_maintenance_update(struct core *core);

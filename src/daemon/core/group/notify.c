@@ -10,6 +10,7 @@
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/log.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 
@@ -31,22 +32,6 @@
  * brain ends, both nodes still run the group for a moment. The delay ensures that only the node that keeps
  * the group repeats the call. */
 #define MASTER_RENOTIFY_DELAY span_s(1)
-
-/* Manual: A group's `notify` program has failed or was killed on a node. The problem ends after an hour, or when a call with the same state succeeds. */
-static const struct problem_type notify_failed = {
-        .code = "notify-failed",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "read the program's output in havend's log on that node, and complete its work by hand; haven does not repeat the call",
-};
-
-/* Manual: A group's `notify` program has been running on a node for more than a minute. */
-static const struct problem_type notify_slow = {
-        .code = "notify-slow",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "wait for the program, or end it if it hangs; haven kills it when the group's state on that node changes",
-};
 
 enum notify_role {
         NOTIFY_ROLE_NONE,
@@ -314,11 +299,11 @@ void core_raise_notify_problems(const struct core *core, const struct problem_si
                 text_format(object, sizeof(object), "group %s", about.group);
                 if (is_slow(n))
                         problem_raise(
-                                &about, &notify_slow,
+                                &about, &problem_notify_slow,
                                 "the notify program of %s has been running for more than a minute with the state %s",
                                 about.group, role_names[n->reported_role]);
                 if (n->failed_role && instant_before(to->now, instant_add(n->failed_at, FAILURE_LISTED_TIME)))
-                        problem_raise(&about, &notify_failed,
+                        problem_raise(&about, &problem_notify_failed,
                                       "the notify program of %s failed with the state %s: %s", about.group,
                                       role_names[n->failed_role], n->failure);
         }

@@ -9,6 +9,7 @@
  * groups move. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "daemon/core/problems/inspection.h"
@@ -39,41 +40,6 @@
 
 _Static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
                "the survey has room for all nodes and groups");
-
-/* Manual: The interface of a virtual IP does not exist on the node, or no interface is in the address's
- * network. Severity: `redundancy-lost`; `service-down` on the active node. */
-static const struct problem_type interface_missing = {
-        .code = "interface-missing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy = "configure the interface on that node, or correct the 'device' setting of the address",
-};
-
-/* Manual: The interface of a virtual IP is disabled or has no carrier. Severity: `redundancy-lost`;
- * `service-down` on the active node. */
-static const struct problem_type interface_down = {
-        .code = "interface-down",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy = "check the cable and the switch port, and enable the interface with 'ip link set NAME up'",
-};
-
-/* Manual: The gateway on the interface of a virtual IP does not reply to the node. If there is no gateway,
- * the problem means that none of the hosts in the `verify` setting replies. On the active node, the
- * severity is `service-down`. */
-static const struct problem_type gateway_unreachable = {
-        .code = "gateway-unreachable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "check the switch port and the VLAN of that node, and the gateway itself",
-};
-
-/* Manual: A host in the `verify` setting does not reply to the node. */
-static const struct problem_type neighbor_unreachable = {
-        .code = "neighbor-unreachable",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "start the host that does not reply, or remove that host from the 'verify' setting of the virtual IP",
-};
 
 static bool has_node(const struct config_group *g, int node)
 {
@@ -182,7 +148,8 @@ static void raise_interface_fault(const struct core *core, const struct problem_
 {
         struct problem_sink about =
                 problem_sink_for_groups(core, to, f->needed_by ? f->needed_by : f->groups, f->object);
-        const struct problem_type *type = address_ifindex(f->address) ? &interface_down : &interface_missing;
+        const struct problem_type *type =
+                address_ifindex(f->address) ? &problem_interface_down : &problem_interface_missing;
 
         about.warnings_only = !f->needed_by;
         struct problem *p = problem_raise(&about, type, "%s cannot serve virtual IPs: %s%s%s", to->node,
@@ -304,9 +271,9 @@ static bool is_peer_gateway_state_unknown(const struct core *core, int node, uin
                 int group = config_find_group(core->config, p->group);
                 if (group >= 0 && !(groups >> group & 1))
                         continue;
-                if (!strcmp(p->code, "report-missing") || !strcmp(p->code, interface_down.code) ||
-                    !strcmp(p->code, interface_missing.code) ||
-                    (!strcmp(p->code, gateway_unreachable.code) &&
+                if (!strcmp(p->code, "report-missing") || !strcmp(p->code, problem_interface_down.code) ||
+                    !strcmp(p->code, problem_interface_missing.code) ||
+                    (!strcmp(p->code, problem_gateway_unreachable.code) &&
                      !strncmp(p->object, "node ", strlen("node "))))
                         return true;
         }
@@ -365,7 +332,8 @@ static void check_neighbor(struct core *core, const struct problem_sink *to, str
 {
         char object[PROBLEM_OBJECT_SIZE] = "", ip[IP_TEXT_SIZE];
         const struct problem_sink about = problem_sink_for_groups(core, to, n->groups, object);
-        const struct problem_type *type = n->is_essential ? &gateway_unreachable : &neighbor_unreachable;
+        const struct problem_type *type =
+                n->is_essential ? &problem_gateway_unreachable : &problem_neighbor_unreachable;
         struct problem *p;
 
         text_format(object, sizeof(object), "%s %s", n->is_gateway ? "gateway" : "neighbor",
@@ -405,12 +373,12 @@ static void report_missing_gateway(const struct core *core, const struct problem
         for (size_t i = 0; groups && i < list->count; i++) {
                 const struct problem *p = &list->item[i];
                 int group = config_find_group(core->config, p->group);
-                if (strcmp(p->code, gateway_unreachable.code) != 0 ||
+                if (strcmp(p->code, problem_gateway_unreachable.code) != 0 ||
                     !strncmp(p->object, "node ", strlen("node ")) || !strcmp(p->node, to->node) ||
                     (group >= 0 && !(groups >> group & 1)))
                         continue;
                 struct problem *own = problem_raise(
-                        to, &gateway_unreachable,
+                        to, &problem_gateway_unreachable,
                         "%s has no default route on the interfaces of its virtual IPs, but %s uses %s",
                         to->node, p->node, p->object);
                 own->confirmed = p->confirmed;

@@ -2,6 +2,7 @@
  * lease filter. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/arbiter/fence_limit.h"
 #include "daemon/core/quorum/quorum.h"
@@ -11,51 +12,6 @@
 
 #include <errno.h>
 #include <string.h>
-
-/* Manual: A node is online again after three automatic attempts to fence it within ten minutes. Until ten
- * minutes after the first attempt, only `haven fence` can fence that node. */
-static const struct problem_type fence_limit = {
-        .code = "fence-limit-reached",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "find out why the node keeps failing. Automatic fencing resumes ten minutes after the first attempt. If the node fails before then, run 'haven fence NODE' to allow the failover",
-};
-
-/* Manual: A watchdog is configured, but has not been armed for 15 s. */
-static const struct problem_type watchdog_not_armed = {
-        .code = "watchdog-not-armed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 15,
-        .remedy = "check the 'device' and 'timeout' settings of the watchdog section; see the log of havend",
-};
-
-/* Manual: The driver disarms the watchdog if havend is killed, so the other nodes do not assume that the
- * watchdog resets this node after a failure. */
-static const struct problem_type watchdog_unreliable = {
-        .code = "watchdog-unreliable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "stop havend, load the watchdog's driver with the option nowayout=1, and start havend",
-};
-
-/* Manual: The lease filter is missing from an interface, or another eBPF program can bypass it. */
-static const struct problem_type filter_incomplete = {
-        .code = "lease-filter-incomplete",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy =
-                "remove the conflicting qdisc, tc filter or eBPF program, or provide the missing kernel module or capability; then run 'haven restart'. Until then, a hung node might answer on its virtual IPs for up to 2 s after a failover",
-};
-
-/* Manual: `gate = require` is set, and the lease filter is unavailable or incomplete on a node of a group
- * with virtual IPs. */
-static const struct problem_type filter_required = {
-        .code = "lease-filter-required",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 10,
-        .disqualifies = true,
-        .remedy =
-                "fix the reported error and run 'haven restart'. To run virtual IPs without the filter instead, set 'gate = try' in the cluster section; a hung node might then answer on its virtual IPs for up to 2 s after a failover",
-};
 
 static void check_fence_limit(const struct core *core, uint8_t node, struct problem_sink to)
 {
@@ -69,7 +25,7 @@ static void check_fence_limit(const struct core *core, uint8_t node, struct prob
         to.object = object;
         text_format(object, sizeof(object), "node %s", to.node);
         problem_raise(
-                &to, &fence_limit,
+                &to, &problem_fence_limit_reached,
                 "%s has made three attempts to fence %s within ten minutes, so automatic fencing of that node is suspended",
                 self, to.node);
 }
@@ -108,13 +64,13 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
         to.object = object;
         if (state == WATCHDOG_STATE_UNRELIABLE) {
                 problem_raise(
-                        &to, &watchdog_unreliable,
+                        &to, &problem_watchdog_unreliable,
                         "the driver (%s) disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset",
                         l->watchdog_identity);
                 return;
         }
         struct problem *p = problem_raise(
-                &to, &watchdog_not_armed, "cannot arm the watchdog: %s",
+                &to, &problem_watchdog_not_armed, "cannot arm the watchdog: %s",
                 state < 0 ? strerror(-state)
                           : "resources that were already running when havend started have not stopped yet");
         if (state == -EBUSY)
@@ -156,12 +112,12 @@ static void check_lease_filter(const struct core *core, const struct problem_sin
                 about.object = object;
                 if (c->gate == LEASE_GATE_POLICY_REQUIRE)
                         problem_raise(
-                                &about, &filter_required,
+                                &about, &problem_lease_filter_required,
                                 "the mandatory packet filter for virtual IPs ('gate = require') is not active: %s",
                                 core->lease_gate_error[0] ? core->lease_gate_error : text);
                 else if (text[0])
                         problem_raise(
-                                to, &filter_incomplete,
+                                to, &problem_lease_filter_incomplete,
                                 "the packet filter that blocks virtual IPs if haven hangs is not fully effective: %s",
                                 text);
         }

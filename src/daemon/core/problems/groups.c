@@ -2,6 +2,7 @@
  * on this node. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/placement/placement.h"
 #include "config/resource/replicas.h"
@@ -14,97 +15,6 @@
 /* A start, restart or move is an outage if it takes longer, whatever the resources' timeouts allow. */
 #define TRANSITION_TIME_MAX span_s(25)
 #define OUTAGE_GAP_MAX      span_s(5) /* A longer time without a lease is the problem no-quorum. */
-
-/* Manual: A group has failed on every node that could run it. haven keeps trying, unless the group has
- * `give-up = yes`. */
-static const struct problem_type group_failed = {
-        .code = "group-failed",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .remedy = "fix the cause, then run 'haven clear GROUP'",
-};
-
-/* Manual: A group cannot be stopped, or starting it could damage or lose data. Severity: `service-down`;
- * `redundancy-lost` if the group runs on other nodes or was stopped by an operator. */
-static const struct problem_type group_blocked = {
-        .code = "group-blocked",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 15,
-        .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
-};
-
-/* Manual: No node has been able to run a group for 15 s, or it has been starting, restarting or moving for 25 s.
- * Severity: `service-down`; `redundancy-lost` if the group runs on other nodes. */
-static const struct problem_type group_not_running = {
-        .code = "group-not-running",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 15,
-        .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
-};
-
-/* Manual: A group has failed on a node, and avoids that node until `haven clear`. */
-static const struct problem_type failure_recorded = {
-        .code = "failure-recorded",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "fix the cause, then run 'haven clear GROUP'",
-};
-
-/* Manual: A health check of a group is down. Severity: `service-down`; `redundancy-lost` on a standby node. */
-static const struct problem_type group_check_down = {
-        .code = "group-check-down",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 3,
-        .remedy =
-                "repair the service that the check tests, or correct the check's settings if the service works; 'haven events' shows what haven has tried",
-};
-
-/* Manual: A resource has failed and has not recovered within 10 s. Severity: `service-down`;
- * `redundancy-lost` on a standby node. */
-static const struct problem_type resource_failed = {
-        .code = "resource-failed",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 10,
-        .remedy = "repair the resource on that node; 'haven events' shows what haven has tried",
-};
-
-/* Manual: A resource runs on a node that does not run its group. Severity: `warning`; `redundancy-lost`
- * with `exclusive = data`. */
-static const struct problem_type resource_outside_haven = {
-        .code = "resource-outside-haven",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy = "stop the resource on that node, and disable whatever starts it outside haven",
-};
-
-/* Manual: A replica has not been synchronous for 30 s, and cannot take over. MariaDB has only one
- * synchronous replica, so its other replicas are listed only if they do not replicate. Replicas that are
- * configured as asynchronous or delayed are not listed. */
-static const struct problem_type replica_not_synchronous = {
-        .code = "replica-not-synchronous",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 30,
-        .remedy =
-                "if the replica is copying data or catching up, wait until it has finished; otherwise run 'haven status' on the replica's node and fix the error that it reports",
-};
-
-/* Manual: A replica that is configured as [asynchronous or delayed](replicas.md) has not started to
- * replicate, or lags by more than 5 minutes in addition to its delay. */
-static const struct problem_type replica_outdated = {
-        .code = "replica-outdated",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 30,
-        .remedy =
-                "run 'haven status' on the replica's node, and check the network between that node and the primary",
-};
-
-/* Manual: A database with `synchronous-strict = yes` has had no synchronous replica for 10 s, so its
- * commits are waiting. */
-static const struct problem_type writes_suspended = {
-        .code = "writes-suspended",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 10,
-        .remedy =
-                "bring a replica back; to allow commits without one, set 'synchronous-strict = no' and reload, but those commits then exist only on the primary",
-};
 
 static enum node_state node_state(const struct core *core, uint8_t node, instant now)
 {
@@ -133,9 +43,10 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
 {
         bool failed = state == GROUP_FAILED && reason->code == CODE_MARKED_FAILED;
         bool transition = is_transient_state(state, reason->code);
-        const struct problem_type *type = failed                                  ? &group_failed
-                                          : state == GROUP_BLOCKED && !transition ? &group_blocked
-                                                                                  : &group_not_running;
+        const struct problem_type *type = failed ? &problem_group_failed
+                                          : state == GROUP_BLOCKED && !transition
+                                                  ? &problem_group_blocked
+                                                  : &problem_group_not_running;
         struct problem *p;
 
         /* The reason can have the form "failed on NODE; ADVICE". In that case, do not repeat the word
@@ -222,8 +133,9 @@ static void raise_recorded_group_failures(const struct core *core, int group, ui
                                           ? cluster_last_group_failure(core->cluster, (uint8_t)group)
                                           : "";
                 about.node = core->config->node[g->node[i]].name;
-                struct problem *p = problem_raise(&about, &failure_recorded, "%s has failed on %s%s%s",
-                                                  g->name, about.node, why[0] ? ": " : "", why);
+                struct problem *p =
+                        problem_raise(&about, &problem_failure_recorded, "%s has failed on %s%s%s", g->name,
+                                      about.node, why[0] ? ": " : "", why);
                 problem_set_remedy(
                         p, "fix the cause ('haven events --all %s' shows it), then run 'haven clear %s'",
                         g->name, g->name);
@@ -246,12 +158,12 @@ static void raise_async_replica_problems(const struct core *core, int group, con
         if (!own || !own->has_report)
                 return;
         if (own->status.lag == DATA_LAG_UNKNOWN)
-                problem_raise(&about, &replica_outdated,
+                problem_raise(&about, &problem_replica_outdated,
                               "the asynchronous replica on %s is not replicating; its status is \"%s\"",
                               about.node, own->status.text);
         else if (span_ms(own->status.lag).us > span_add(delay, ASYNC_REPLICA_LAG_MAX).us)
                 problem_raise(
-                        &about, &replica_outdated,
+                        &about, &problem_replica_outdated,
                         "the asynchronous replica on %s lags by more than 5 minutes%s; its status is \"%s\"",
                         about.node, delay.us ? " in addition to its configured delay" : "", own->status.text);
 }
@@ -270,7 +182,7 @@ static void raise_replica_problems(const struct core *core, int group, uint8_t p
 
         if (g->strict && !(current & ~(1ULL << primary)))
                 problem_raise(
-                        to, &writes_suspended,
+                        to, &problem_writes_suspended,
                         "commits on %s are waiting, because there is no synchronous replica and the setting 'synchronous-strict' requires one",
                         core->config->node[primary].name);
         if (primary != core->self && g->asynchronous & 1ULL << core->self)
@@ -285,7 +197,7 @@ static void raise_replica_problems(const struct core *core, int group, uint8_t p
                         continue;
                 const char *why = known ? own->status.text : "";
                 about.node = core->config->node[node].name;
-                problem_raise(&about, &replica_not_synchronous,
+                problem_raise(&about, &problem_replica_not_synchronous,
                               "the replica on %s is not synchronous and cannot take over%s%s%s", about.node,
                               why[0] ? "; its status is \"" : "", why, why[0] ? "\"" : "");
         }
@@ -396,8 +308,8 @@ static void raise_resource_problems(const struct core *core, int group, const st
                         continue;
                 text_format(object, sizeof(object), "%s %s", r.kind, r.name);
                 struct problem *p = problem_raise(
-                        &about, stray ? &resource_outside_haven : &resource_failed, "%s %s on %s%s%s%s",
-                        object, stray ? "is running" : "has failed", to->node,
+                        &about, stray ? &problem_resource_outside_haven : &problem_resource_failed,
+                        "%s %s on %s%s%s%s", object, stray ? "is running" : "has failed", to->node,
                         stray ? ", although its group is not active there" : "", text[0] ? ": " : "", text);
                 if (stray ? g->exclusive == EXCLUSIVE_DATA : !here)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
@@ -437,8 +349,9 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
                 else if (result.state != CHECK_STATE_DOWN)
                         continue;
                 text_format(object, sizeof(object), "check %s", g->check[i].name);
-                struct problem *p = problem_raise(&about, &group_check_down, "check %s of %s is down: %s",
-                                                  g->check[i].name, g->name, text);
+                struct problem *p =
+                        problem_raise(&about, &problem_group_check_down, "check %s of %s is down: %s",
+                                      g->check[i].name, g->name, text);
                 if (g->check[i].everywhere &&
                     cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self,
                                                 to->now) != GROUP_STARTED)

@@ -6,6 +6,7 @@
 #include "base/child/environment.h"
 #include "base/io.h"
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/redact.h"
 #include "base/system/libsystemd.h"
 #include "base/text.h"
@@ -25,8 +26,6 @@
 #define RUN_TIMEOUT          span_s(120)
 #define LISTED_MAX           5 /* problems with the same code */
 #define CLOCK_DIFFERENCE_MAX span_s(10)
-/* A comparison uses a description that can be one interval old, so a difference must outlast that. */
-#define COMPARISON_DELAY_S 22
 
 struct inspector {
         struct transfer *descriptions;
@@ -41,186 +40,17 @@ struct inspector {
         struct standby_checks standby_checks;
 };
 
-/* Manual: A unit that a `service` requires is missing or masked on a standby node, a file that the unit names
- * is missing, or one of its conditions is not met. */
-static const struct problem_type unit_cannot_start = {
-        .code = "unit-cannot-start",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "install or create what is missing on that node; 'systemctl cat' shows the unit",
-};
-
-/* Manual: The [configuration test](#configuration-tests) of a service or process fails on a standby node. */
-static const struct problem_type service_test_failed = {
-        .code = "service-test-failed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "correct the service's configuration on that node; if the test is unsuitable, set 'test' in the resource",
-};
-
-/* Manual: The configuration test of a service or process cannot be run, or does not end. */
-static const struct problem_type service_test_unknown = {
-        .code = "service-test-unknown",
-        .severity = SEVERITY_WARNING,
-        .remedy = "install the program of the test on that node, or set 'test' in the resource",
-};
-
-/* Manual: On a standby node, another program listens on a port that a service or process uses on the active
- * node. */
-static const struct problem_type port_in_use = {
-        .code = "port-in-use",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "stop that program on that node, or give it another address or port",
-};
-
-/* Manual: A group has an IPv6 address, but IPv6 is disabled on a standby node. */
-static const struct problem_type ipv6_disabled = {
-        .code = "ipv6-disabled",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "set net.ipv6.conf.all.disable_ipv6 = 0 on that node, also in /etc/sysctl.d",
-};
-
-/* Manual: A configuration file of a service or process differs between a standby and the active node, or a
- * path that the configuration names is missing, full or less accessible on the standby. */
-static const struct problem_type service_file_differs = {
-        .code = "service-file-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "make the path equal on both nodes",
-};
-
-/* Manual: A node's firewall blocks a TCP port of a group, although another node's firewall admits it. */
-static const struct problem_type port_filtered = {
-        .code = "port-filtered",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "open the port in the firewall of that node",
-};
-
-/* Manual: A node's firewall blocks the TCP port on which `haven apply` reaches it. */
-static const struct problem_type admin_port_filtered = {
-        .code = "admin-port-filtered",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 20,
-        .remedy = "open the port for the other nodes, or set 'apply = no' in the cluster section",
-};
-
-/* Manual: The nftables rules of a standby differ from those of the active node. */
-static const struct problem_type firewall_differs = {
-        .code = "firewall-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "load the same rules on both nodes",
-};
-
-/* Manual: A standby cannot reach a server that a service's configuration names, although the active node can. */
-static const struct problem_type backend_unreachable = {
-        .code = "backend-unreachable",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "check the name resolution, the routes and the firewalls between that node and the server",
-};
-
-/* Manual: An interface, a gateway, a routing rule, a permanent neighbor entry or a network limit of a standby
- * differs from that of the active node. */
-static const struct problem_type network_differs = {
-        .code = "network-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "make the network configuration equal on both nodes",
-};
-
-/* Manual: A part of the [comparison](#comparison-with-the-other-nodes) cannot be done on a node. */
-static const struct problem_type inspection_incomplete = {
-        .code = "inspection-incomplete",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "remove the cause, or compare that part of the nodes yourself",
-};
-
-/* Manual: A node lacks a default route or a static route that another node has. */
-static const struct problem_type route_missing = {
-        .code = "route-missing",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "add the route on that node, also to its network configuration",
-};
-
-/* Manual: Another node forwards packets, but this one does not, or its firewall drops them by default. */
-static const struct problem_type forwarding_differs = {
-        .code = "forwarding-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "allow forwarding on that node, also in /etc/sysctl.d and in the saved firewall rules",
-};
-
-/* Manual: A file system that another node has mounted is missing or read-only on a node. */
-static const struct problem_type mount_differs = {
-        .code = "mount-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = COMPARISON_DELAY_S,
-        .remedy = "mount the file system on that node, and list it in /etc/fstab",
-};
-
-/* Manual: A node's configuration file is invalid. havend uses the last configuration that was in effect, also
- * after a reboot. */
-static const struct problem_type config_file_invalid = {
-        .code = "config-file-invalid",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy = "correct the file on that node until 'haven check' accepts it, then run 'haven apply'",
-};
-
-/* Manual: For five minutes, a node's configuration file has differed from the configuration in effect. */
-static const struct problem_type config_file_pending = {
-        .code = "config-file-pending",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 300,
-        .remedy = "run 'haven apply' on that node, or undo the edit",
-};
-
-/* Manual: havend would not start again on a node, because the cluster key is unusable or the host name has
- * changed. */
-static const struct problem_type havend_would_not_start = {
-        .code = "havend-would-not-start",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy = "restore the key file or the host name before that node reboots",
-};
-
-/* Manual: havend runs as a systemd unit that is not enabled. */
-static const struct problem_type havend_not_enabled = {
-        .code = "havend-not-enabled",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy = "run 'systemctl enable havend' on that node",
-};
-
-/* Manual: haven-inspect has failed on a node, so the node is not compared with the others. */
-static const struct problem_type inspection_failed = {
-        .code = "inspection-failed",
-        .severity = SEVERITY_WARNING,
-        .remedy = "see the log of havend on that node, and check that haven is installed completely",
-};
-
-/* Manual: The clocks of two nodes differ by more than 10 s. Failover does not depend on them, but the times in
- * the status and in events do. */
-static const struct problem_type clock_differs = {
-        .code = "clock-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 30,
-        .remedy = "synchronize the clocks of both nodes, for example with chrony",
-};
-
 static const struct problem_type *const finding_types[] = {
-        &unit_cannot_start,      &service_test_failed,  &service_test_unknown, &port_in_use,
-        &ipv6_disabled,          &service_file_differs, &port_filtered,        &route_missing,
-        &forwarding_differs,     &mount_differs,        &config_file_invalid,  &config_file_pending,
-        &havend_would_not_start, &havend_not_enabled,   &admin_port_filtered,  &firewall_differs,
-        &backend_unreachable,    &network_differs,      &inspection_incomplete};
+        &problem_unit_cannot_start,      &problem_service_test_failed,
+        &problem_service_test_unknown,   &problem_port_in_use,
+        &problem_ipv6_disabled,          &problem_service_file_differs,
+        &problem_port_filtered,          &problem_route_missing,
+        &problem_forwarding_differs,     &problem_mount_differs,
+        &problem_config_file_invalid,    &problem_config_file_pending,
+        &problem_havend_would_not_start, &problem_havend_not_enabled,
+        &problem_admin_port_filtered,    &problem_firewall_differs,
+        &problem_backend_unreachable,    &problem_network_differs,
+        &problem_inspection_incomplete};
 
 int core_inspection_open(struct core *core)
 {
@@ -372,7 +202,7 @@ static void on_inspection_exit(void *user, int status)
         }
         json_decref(in->reply);
         in->reply = NULL;
-        readiness_record_failure(&in->readiness, instant_now(), &inspection_failed,
+        readiness_record_failure(&in->readiness, instant_now(), &problem_inspection_failed,
                                  "haven-inspect has failed: %s", child_status_format(status, text));
 }
 
@@ -439,7 +269,7 @@ static void schedule_inspection(struct core *core, const struct problem_sink *to
         in->repeat_at = INSTANT_NEVER;
         int error = start_inspection(core, to->now);
         if (error)
-                readiness_record_failure(&in->readiness, to->now, &inspection_failed,
+                readiness_record_failure(&in->readiness, to->now, &problem_inspection_failed,
                                          "cannot run haven-inspect: %s", strerror(-error));
 }
 
@@ -502,8 +332,9 @@ static void raise_clock_problems(const struct core *core, const struct problem_s
                 if (-seconds <= CLOCK_DIFFERENCE_MAX.us / span_s(1).us)
                         continue;
                 text_format(object, sizeof(object), "clock of %s and %s", to->node, other);
-                problem_raise(&about, &clock_differs, "the clock of %s is about %lld %s ahead of that of %s",
-                              to->node, (long long)(-seconds < 120 ? -seconds : (30 - seconds) / 60),
+                problem_raise(&about, &problem_clock_differs,
+                              "the clock of %s is about %lld %s ahead of that of %s", to->node,
+                              (long long)(-seconds < 120 ? -seconds : (30 - seconds) / 60),
                               -seconds < 120 ? "s" : "min", other);
         }
 }

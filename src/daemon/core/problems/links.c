@@ -2,6 +2,7 @@
  * which nodes observe it. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "net/heartbeat/size_test.h"
@@ -20,67 +21,6 @@
 /* A link is reported as unstable if it was interrupted this often in the last 40 samples
  * (RECENT_SAMPLES_MASK). */
 #define UNSTABLE_LINK_INTERRUPTIONS 5
-
-/* Manual: Two nodes that are online exchange no heartbeats on this link. */
-static const struct problem_type link_down = {
-        .code = "link-down",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 10,
-        .remedy =
-                "check the cables, switches, interfaces and firewalls of this link; 'haven status --links' shows its state",
-};
-
-/* Manual: Heartbeats pass in only one direction on this link. */
-static const struct problem_type link_one_way = {
-        .code = "link-one-way",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 10,
-        .remedy =
-                "check the receiver's firewall and reverse path filter, and the sender's route; 'haven firewall' prints suitable rules",
-};
-
-/* Manual: Heartbeats on a network link were delayed or interrupted at least five times in the last 40 s. */
-static const struct problem_type link_late = {
-        .code = "link-late",
-        .severity = SEVERITY_WARNING,
-        .remedy = "look for packet loss or congestion on this link, and for overloaded nodes",
-};
-
-/* Manual: The link carries small heartbeats, but has lost six full-size test packets in a row. A failover
- * might not complete over this link. */
-static const struct problem_type link_drops_large_packets = {
-        .code = "link-drops-large-packets",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 3,
-        .remedy =
-                "set the MTU of the nodes' interfaces to that of the path, and let IP fragments pass all firewalls",
-};
-
-/* Manual: No interface of the node has its heartbeat address for this link. */
-static const struct problem_type link_address_missing = {
-        .code = "link-address-missing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 10,
-        .remedy = "assign the address to an interface, or correct 'address' in the node's section",
-};
-
-/* Manual: A node is offline because it uses another cluster key. */
-static const struct problem_type link_key_mismatch = {
-        .code = "link-key-mismatch",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy =
-                "copy the same key file to all nodes, and run 'haven reload' on each node where the file changed",
-};
-
-/* Manual: A node is offline because it uses another cluster name. */
-static const struct problem_type link_cluster_mismatch = {
-        .code = "link-cluster-mismatch",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy =
-                "use the same cluster name on all nodes, and restart havend on each node where the name changed",
-};
 
 /* For each other node and each link, the recent samples of the link's state, one per bit, with the newest in
  * bit 0. A bit is set if the link was not up. */
@@ -113,8 +53,8 @@ static bool has_known_root_cause(const struct core *core, int node, int link, co
                 const struct problem *p = &list->item[i];
                 if (core->config->link[link].type == LINK_DISK && strcmp(p->object, "arbiter disk") == 0)
                         return true;
-                if (strcmp(p->code, link_address_missing.code) == 0 && strcmp(p->object, object) == 0 &&
-                    strcmp(p->node, core->config->node[node].name) == 0)
+                if (strcmp(p->code, problem_link_address_missing.code) == 0 &&
+                    strcmp(p->object, object) == 0 && strcmp(p->node, core->config->node[node].name) == 0)
                         return true;
         }
         return false;
@@ -154,19 +94,20 @@ static void raise_link_state_problems(const struct core *core, int node, int lin
         format_link_endpoint(core->config, link, core->self, node, here);
         format_link_endpoint(core->config, link, node, core->self, there);
         if (state == LINK_DOWN)
-                problem_raise(to, &link_down, "no heartbeats pass between %s and %s", here, there);
+                problem_raise(to, &problem_link_down, "no heartbeats pass between %s and %s", here, there);
         else if (state == LINK_ONE_WAY_IN || state == LINK_ONE_WAY_OUT)
-                problem_raise(
-                        to, &link_one_way, "heartbeats from %s do not reach %s; the other direction works",
-                        state == LINK_ONE_WAY_IN ? here : there, state == LINK_ONE_WAY_IN ? there : here);
+                problem_raise(to, &problem_link_one_way,
+                              "heartbeats from %s do not reach %s; the other direction works",
+                              state == LINK_ONE_WAY_IN ? here : there,
+                              state == LINK_ONE_WAY_IN ? there : here);
         else if (dropped)
                 problem_raise(
-                        to, &link_drops_large_packets,
+                        to, &problem_link_drops_large_packets,
                         "small packets from %s reach %s, but large ones do not; this cluster needs UDP datagrams of up to %zu bytes",
                         there, here, (dropped + 99) / 100 * 100);
         if (unstable && !dropped)
-                problem_raise(to, &link_late, "heartbeats between %s and %s are repeatedly delayed or lost",
-                              here, there);
+                problem_raise(to, &problem_link_late,
+                              "heartbeats between %s and %s are repeatedly delayed or lost", here, there);
 }
 
 /* Raises a problem, and returns false, if no interface of this node has the address that the link is
@@ -181,8 +122,8 @@ static bool check_local_link_address_exists(const struct core *core, int link, c
          * addresses are not assigned individually. */
         if (!own || ip_is_loopback(own) || vip_find_interface(core->vip_manager, own, device, &carrier))
                 return true;
-        problem_raise(to, &link_address_missing, "no interface of %s has its heartbeat address %s", to->node,
-                      ip_format(own, address));
+        problem_raise(to, &problem_link_address_missing, "no interface of %s has its heartbeat address %s",
+                      to->node, ip_format(own, address));
         return false;
 }
 
@@ -197,11 +138,11 @@ static void raise_rejected_heartbeat_problem(const struct core *core, int node, 
         text_format(object, sizeof(object), "node %s", about.node);
         core_key_mismatch_explain(core, node, to->now, &reason);
         if (reason.code == CODE_KEY_MISMATCH)
-                problem_raise(&about, &link_key_mismatch,
+                problem_raise(&about, &problem_link_key_mismatch,
                               "%s rejects the heartbeats of %s, which uses a different cluster key", to->node,
                               about.node);
         else if (reason.code == CODE_CLUSTER_MISMATCH)
-                problem_raise(&about, &link_cluster_mismatch,
+                problem_raise(&about, &problem_link_cluster_mismatch,
                               "%s rejects the heartbeats of %s, which uses a different cluster name",
                               to->node, about.node);
 }

@@ -1,24 +1,9 @@
 /* Raises the problems of watched services and of alert delivery. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/monitoring/watch.h"
-
-/* Manual: A watched service is down on at least one host. Failures that are acknowledged, silenced or
- * disabled do not count. Neither does the failure of a service that depends on another failed service. */
-static const struct problem_type watch_down = {
-        .code = "watch-down",
-        .severity = SEVERITY_WARNING,
-        .remedy = "repair the service, or acknowledge the failure with 'haven ack'",
-};
-
-/* Manual: A watched service cannot be checked, for example because its plugin is missing. The exceptions
- * listed for `watch-down` apply here too. */
-static const struct problem_type watch_unknown = {
-        .code = "watch-unknown",
-        .severity = SEVERITY_WARNING,
-        .remedy = "repair the check, or acknowledge the failure with 'haven ack'",
-};
 
 /* Summarizes the hosts on which one watched service is failing: their number, and the one that has been
  * failing longest. */
@@ -50,7 +35,7 @@ static void raise_service_problem(const struct monitoring *w, const struct failu
         about.object = object;
         text_format(object, sizeof(object), "watch %s:%s", c->name, c->service[t->service].name);
         struct problem *p = problem_raise(
-                &about, down ? &watch_down : &watch_unknown, "%s on %d of %zu hosts; %s: %s",
+                &about, down ? &problem_watch_down : &problem_watch_unknown, "%s on %d of %zu hosts; %s: %s",
                 down ? "down" : "cannot be checked", f->count, c->host_count, c->host[t->host], t->text);
         if (t->since_wall_us > 0)
                 p->since_us = t->since_wall_us;

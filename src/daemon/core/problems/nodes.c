@@ -1,96 +1,12 @@
 /* Raises the problems of the nodes and of the quorum, based on the state of the cluster state machine. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/inspection.h"
 
 #include <string.h>
-
-/* Manual: No heartbeats arrive from a node, havend was stopped there, or the node uses another key or
- * cluster name. */
-static const struct problem_type node_offline = {
-        .code = "node-offline",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy = "check the node's power and network, and start havend there",
-};
-
-/* Manual: havend was stopped on a node with `haven detach`, or has not rejoined the cluster since. The
- * groups on that node are not monitored and do not fail over. */
-static const struct problem_type node_detached = {
-        .code = "node-detached",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy =
-                "start havend on that node; if the node has failed, power it off and run 'haven confirm-off NODE'",
-};
-
-/* Manual: A node is online but has no vote. Its state file is missing or invalid, its list of nodes
- * differs from the cluster's, or it is not a cluster member yet. */
-static const struct problem_type node_cannot_vote = {
-        .code = "node-cannot-vote",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 15,
-        .remedy =
-                "use the same configuration on all nodes and run 'haven reload'; 'haven events' shows the node's history",
-};
-
-/* Manual: A node cannot write its state file, and therefore cannot vote. */
-static const struct problem_type state_unwritable = {
-        .code = "state-unwritable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 3,
-        .remedy =
-                "on that node, fix the reported disk error, so that the state directory is writable again; havend keeps retrying",
-};
-
-/* Manual: A health check of a node is down. Severity: `redundancy-lost`; `warning` if the check has a
- * penalty. */
-static const struct problem_type node_check_down = {
-        .code = "node-check-down",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "fix the fault that the health check has detected on that node",
-};
-
-/* Manual: Two nodes have used different configurations for 30 s. */
-static const struct problem_type config_differs = {
-        .code = "config-differs",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 30,
-        .unknown = true,
-        .remedy =
-                "use the same file on all nodes, then run 'haven reload' on each node where the file changed",
-};
-
-/* Manual: A node has no quorum and runs no groups, except those with `everywhere = yes`. Severity:
- * `service-down`; `redundancy-lost` if the cluster has a leader. */
-static const struct problem_type no_quorum = {
-        .code = "no-quorum",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 5,
-        .remedy = "start havend on the offline nodes, or repair the network or the arbiter",
-};
-
-/* Manual: A node keeps losing its lease, and stops or freezes its groups each time: three times in 30 s, and
- * once in the last 10 s. */
-static const struct problem_type lease_unstable = {
-        .code = "lease-unstable",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .remedy =
-                "check the load of the nodes and the delays of the links and the arbiter ('haven status --links'), or raise the failure timeout ('dead')",
-};
-
-/* Manual: The cluster has only just enough votes for a quorum, so the next failure stops the service. This
- * problem is not listed if only one node is online. */
-static const struct problem_type quorum_at_risk = {
-        .code = "quorum-at-risk",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 15,
-        .remedy =
-                "bring the missing node or arbiter back online before you stop another node, or the cluster loses its quorum",
-};
 
 static void raise_node_offline(const struct core *core, int node, struct state_reason *reason,
                                const struct problem_sink *to)
@@ -101,7 +17,7 @@ static void raise_node_offline(const struct core *core, int node, struct state_r
          * default remedy. */
         if (advice && (reason->code == CODE_KEY_MISMATCH || reason->code == CODE_CLUSTER_MISMATCH ||
                        reason->code == CODE_NODE_ONE_WAY)) {
-                struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
+                struct problem *p = problem_raise(to, &problem_node_offline, "%s is offline: %.*s", to->node,
                                                   (int)(advice - reason->text), reason->text);
                 problem_set_remedy(p, "%s", advice + strlen("; "));
                 return;
@@ -110,7 +26,7 @@ static void raise_node_offline(const struct core *core, int node, struct state_r
          * problem would change, and be sent to the other nodes again, every second. */
         const char *cause =
                 reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text;
-        struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
+        struct problem *p = problem_raise(to, &problem_node_offline, "%s is offline: %.*s", to->node,
                                           (int)strcspn(cause, ";"), cause);
         if (reason->code != CODE_NODE_LEFT && reason->code != CODE_FENCE_STARTED &&
             reason->code != CODE_FENCE_FAILED && core_inspection_node_answers_ping(core, node))
@@ -140,7 +56,7 @@ static void raise_node_offline(const struct core *core, int node, struct state_r
 static void raise_node_detached(bool online, const struct problem_sink *to)
 {
         struct problem *p = problem_raise(
-                to, &node_detached,
+                to, &problem_node_detached,
                 online ? "%s is still detached although havend is running there: its groups are not recovered and do not fail over"
                        : "%s is detached: the state of its groups is unknown, and they are not monitored and do not fail over",
                 to->node);
@@ -162,7 +78,7 @@ static void raise_node_detached(bool online, const struct problem_sink *to)
 static void raise_cannot_vote(const struct state_reason *reason, bool config_equal,
                               const struct problem_sink *to)
 {
-        struct problem *p = problem_raise(to, &node_cannot_vote, "%s: %.*s", to->node,
+        struct problem *p = problem_raise(to, &problem_node_cannot_vote, "%s: %.*s", to->node,
                                           (int)strcspn(reason->text, ";"), reason->text);
 
         if (reason->code == CODE_STATE_INVALID)
@@ -215,7 +131,7 @@ static bool raise_problems_of_node(const struct core *core, int node, const stru
                 return false;
         }
         if (reason.code == CODE_STATE_UNWRITABLE)
-                problem_raise(&about, &state_unwritable, "%s %s", about.node, reason.text);
+                problem_raise(&about, &problem_state_unwritable, "%s %s", about.node, reason.text);
         if (reason.code == CODE_STATE_INVALID || reason.code == CODE_MEMBERS_DIFFER ||
             reason.code == CODE_VOTER_REMOVED || reason.code == CODE_VOTE_PENDING)
                 raise_cannot_vote(&reason, !cluster_config_differs(core->cluster, (uint8_t)node), &about);
@@ -235,8 +151,9 @@ static void raise_node_check_problems(const struct core *core, const struct prob
                     result.state != CHECK_STATE_DOWN)
                         continue;
                 text_format(object, sizeof(object), "check %s", n->check[i].name);
-                struct problem *p = problem_raise(&about, &node_check_down, "check %s of %s is down: %s",
-                                                  n->check[i].name, n->name, text);
+                struct problem *p =
+                        problem_raise(&about, &problem_node_check_down, "check %s of %s is down: %s",
+                                      n->check[i].name, n->name, text);
                 if (n->check[i].penalty > 0) {
                         p->severity = SEVERITY_WARNING;
                         p->disqualifies = false;
@@ -257,25 +174,25 @@ static void raise_quorum_problems(const struct core *core, int online, const str
         own.node = self;
         if (core->lease_lost_at[2].us && span_between(core->lease_lost_at[2], to->now).us < span_s(30).us &&
             span_between(core->lease_lost_at[0], to->now).us < span_s(10).us)
-                problem_raise(&own, &lease_unstable,
+                problem_raise(&own, &problem_lease_unstable,
                               "%s keeps losing its lease, and interrupts its groups each time", self);
         quorum_status_text(&s, text, sizeof(text));
         if (cluster_has_lease(core->cluster, to->now)) {
                 /* Warn that the quorum cannot survive another failure only if several nodes are online. With
                  * a single node left, that is obvious. */
                 if (code != CODE_QUORUM_REDUNDANT && online > 1)
-                        set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
+                        set_quorum_remedy(problem_raise(to, &problem_quorum_at_risk, "%s", text), &s);
         } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {
-                struct problem *p = problem_raise(to, &no_quorum, "%s", text);
+                struct problem *p = problem_raise(to, &problem_no_quorum, "%s", text);
                 if (cluster_lost_quorum_remedy(core->cluster, text, sizeof(text)))
                         problem_set_remedy(p, "%s", text);
                 set_quorum_remedy(p, &s);
         } else if (cluster_leader(core->cluster) == NODE_NONE) {
-                problem_raise(to, &no_quorum, "no quorum: no cluster leader has been elected%s%s",
+                problem_raise(to, &problem_no_quorum, "no quorum: no cluster leader has been elected%s%s",
                               core->arbiter_text[0] ? "; arbiter: " : "", core->arbiter_text);
         } else {
                 struct problem *p = problem_raise(
-                        &own, &no_quorum,
+                        &own, &problem_no_quorum,
                         "%s cannot run groups, because the cluster leader has not renewed that node's lease (its time-limited permission to run groups)",
                         self);
                 p->severity = SEVERITY_REDUNDANCY_LOST;
@@ -300,13 +217,14 @@ void core_raise_node_problems(const struct core *core, const struct problem_sink
                         continue;
                 online++;
                 if (cluster_config_differs(core->cluster, (uint8_t)i))
-                        problem_raise(&cluster, &config_differs, "%s and %s use different configurations",
-                                      to->node, core->config->node[i].name);
+                        problem_raise(&cluster, &problem_config_differs,
+                                      "%s and %s use different configurations", to->node,
+                                      core->config->node[i].name);
         }
         raise_node_check_problems(core, to);
         raise_quorum_problems(core, online, &cluster);
         core_maintenance_raise_problems(core, to);
         if (cluster_document(core->cluster)->maintenance)
-                problem_raise(&cluster, &core_maintenance_problem,
+                problem_raise(&cluster, &problem_maintenance,
                               "maintenance mode is on: no group fails over or switches over");
 }

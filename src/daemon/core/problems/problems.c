@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/problem/exchange.h"
 #include "base/problem/table.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
@@ -35,17 +36,6 @@ struct problem_collector {
         instant due;
         uint32_t recheck;
         bool incomplete; /* memory ran out while the problems were last collected */
-};
-
-/* Manual: A node is online, but its problems are unknown. It runs a release without readiness checks, or
- * no network link to it works. */
-static const struct problem_type report_missing = {
-        .code = "report-missing",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 15,
-        .unknown = true,
-        .remedy =
-                "if that node runs an older release of haven, upgrade it; otherwise repair its network heartbeat links, because the results are not sent over a serial link",
 };
 
 int core_problems_open(struct core *core)
@@ -115,7 +105,7 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 about.node = core->config->node[i].name;
                 about.object = object;
                 text_format(object, sizeof(object), "node %s", about.node);
-                problem_raise(&about, &report_missing,
+                problem_raise(&about, &problem_report_missing,
                               "%s is online but has not reported the results of its readiness checks",
                               about.node);
         }

@@ -3,6 +3,7 @@
  * A check of the virtual IP shows whether other machines can reach the service, which the active node cannot
  * see by itself. In a group that starts no program, a check of the local machine tests something that must
  * already be running before a failover. */
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/resource_type.h"
 #include "daemon/core/problems/inspection.h"
@@ -13,24 +14,6 @@
 #define FALL        3
 /* Turns the ID of a group's check into that of its copy on a standby node. */
 #define STANDBY_ID_MASK 0x55555555U
-
-/* Manual: A health check of a virtual IP passes on the active node, but fails from a standby node. Severity:
- * `warning`; `service-down` if the active node's firewall blocks a port of the group. */
-static const struct problem_type group_unreachable = {
-        .code = "group-unreachable",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 5,
-        .remedy =
-                "check the firewall and the routes of the active node; if the standby is not meant to reach the service, add group-unreachable to the cluster's 'accept' setting",
-};
-
-/* Manual: A group starts no program, and its check of a process, a unit, a Unix socket or a local port fails
- * on a standby node. */
-static const struct problem_type standby_check_down = {
-        .code = "standby-check-down",
-        .severity = SEVERITY_WARNING,
-        .remedy = "start the service on that node, because the group does not start it",
-};
 
 /* Returns the IP address that a network check connects to. The family is 0 if there is none. */
 static struct ip get_target(const struct config_check *check)
@@ -83,10 +66,10 @@ static const struct problem_type *classify_check(const struct core *core, int gr
             check->source.family || check->everywhere)
                 return NULL;
         if (target.family && is_plain_virtual_ip(&core->config->group[group], &target))
-                return &group_unreachable;
+                return &problem_group_unreachable;
         bool is_local = check->type == CHECK_PROCESS || check->type == CHECK_SYSTEMD || check->socket ||
                         (target.family && ip_is_loopback(&target));
-        return is_local && !starts_programs(core, group) ? &standby_check_down : NULL;
+        return is_local && !starts_programs(core, group) ? &problem_standby_check_down : NULL;
 }
 
 /* Returns whether another problem explains why this node cannot reach the group. Sets *ret_is_filtered if the
@@ -99,7 +82,7 @@ static bool is_explained(const struct core *core, const char *group, const char 
         for (size_t i = 0; i < list->count; i++) {
                 const struct problem *p = &list->item[i];
                 if ((p->group[0] && strcmp(p->group, group) != 0) ||
-                    strcmp(p->code, group_unreachable.code) == 0)
+                    strcmp(p->code, problem_group_unreachable.code) == 0)
                         continue;
                 *ret_is_filtered |= strcmp(p->code, "port-filtered") == 0 && strcmp(p->node, owner) == 0;
                 if (p->severity == SEVERITY_SERVICE_DOWN || strncmp(p->code, "interface-", 10) == 0 ||
@@ -122,7 +105,7 @@ static void raise_failed_check(const struct core *core, const struct problem_sin
         text_format(object, sizeof(object), "check %s", check->name);
         about.group = core->config->group[group].name;
         about.object = object;
-        if (type == &standby_check_down) {
+        if (type == &problem_standby_check_down) {
                 problem_raise(&about, type, "the check would fail after a failover to %s: %s", to->node,
                               text);
         } else if (!is_explained(core, about.group, owner, &is_filtered)) {

@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -15,15 +16,6 @@
 #define PROBE_TIMEOUT span_s(2)
 
 _Static_assert(TARGET_ADDRESSES_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
-
-/* Manual: A ping target does not answer in time, but another target does. */
-static const struct problem_type ping_target_unreachable = {
-        .code = "ping-target-unreachable",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy =
-                "check the target's address, the route to it and the firewalls, or remove it from 'arbiter ping'",
-};
 
 /* The state of each ping target. The array is static because the pinger keeps pointers into it, and the
  * pinger exists until the process exits. */
@@ -47,11 +39,11 @@ static void on_reply(void *user, const struct ping_result *a)
                         ? "look for congestion on the route to the target, or replace it in 'arbiter ping' with a host that replies faster"
                         : NULL;
         if (!a->replied)
-                readiness_record_failure(&t->check, instant_now(), &ping_target_unreachable,
+                readiness_record_failure(&t->check, instant_now(), &problem_ping_target_unreachable,
                                          "%s does not answer ICMP echo requests", ip);
         else if (a->rtt.us > t->limit.us)
                 readiness_record_failure(
-                        &t->check, instant_now(), &ping_target_unreachable,
+                        &t->check, instant_now(), &problem_ping_target_unreachable,
                         "%s is too slow as a ping target: its reply took %s, but the arbiter waits only %s",
                         ip, duration_format(a->rtt, rtt), duration_format(t->limit, limit));
         else
@@ -74,7 +66,7 @@ static void probe_if_due(struct core *core, const struct problem_sink *to, struc
         if (error) {
                 t->remedy =
                         "on that node, check that havend may open ICMP sockets and has not run out of file descriptors";
-                readiness_record_failure(&t->check, to->now, &ping_target_unreachable,
+                readiness_record_failure(&t->check, to->now, &problem_ping_target_unreachable,
                                          "cannot open an ICMP socket for %s: %s", ip_format(ip, text),
                                          strerror(-error));
         }

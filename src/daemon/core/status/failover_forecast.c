@@ -3,6 +3,7 @@
  * problems. */
 #include "daemon/core/status/simulate.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
 #include "daemon/core/problems/problems.h"
@@ -11,16 +12,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-/* Manual: A group with several nodes would stop if its active node failed, and no other problem gives the
- * reason. For example, the other nodes are in standby or lack capacity, or a group with `exclusive = data`
- * has neither a fence device nor a watchdog. */
-static const struct problem_type no_failover = {
-        .code = "no-failover",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 15,
-        .remedy = "make another node able to run the group; see 'haven explain GROUP'",
-};
 
 struct failover_forecast {
         struct view_failover_forecast survival;
@@ -318,7 +309,7 @@ void core_raise_failover_risk_problems(const struct core *core, const struct pro
                 about.group = core->config->group[g].name;
                 text_format(object, sizeof(object), "group %s", about.group);
                 struct problem *p =
-                        problem_raise(&about, &no_failover, "if %s fails, %s stops: %s",
+                        problem_raise(&about, &problem_no_failover, "if %s fails, %s stops: %s",
                                       core->config->node[f[g].active].name, about.group, f[g].survival.text);
                 if (f[g].remedy)
                         problem_set_remedy(p, "%s", f[g].remedy);

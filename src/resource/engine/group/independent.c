@@ -5,6 +5,7 @@
 #include "resource/engine/group/group_internal.h"
 
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 
 /* The delays match those of a group that is retried (cluster/placement/retry.c). */
@@ -17,21 +18,6 @@
 #define START_WAIT span_s(1)
 /* How long the problem stays listed after a start, so that a crash loop is one problem. */
 #define PROBLEM_HOLD_TIME span_s(10)
-
-/* Manual: A resource with `optional = yes` has failed, and has not run for 10 s since. haven keeps trying. */
-static const struct problem_type optional_resource_failed = {
-        .code = "optional-resource-failed",
-        .severity = SEVERITY_WARNING,
-        .remedy = "repair the resource on that node; haven keeps trying to start it",
-};
-
-/* Manual: A single resource of a running group cannot be stopped, so a switchover would fail. */
-static const struct problem_type resource_stop_failed = {
-        .code = "resource-stop-failed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "repair the resource's stop action; haven keeps trying, and until then the group cannot "
-                  "leave that node",
-};
 
 /* Returns whether `at` has been reached. Otherwise makes sure that the group takes a step at that time. */
 static bool wait_until(struct resource_group *g, instant at)
@@ -237,7 +223,8 @@ bool resource_raise_independent_problem(const struct resource *r, const struct p
 
         if (!recent && !resource_independent_failure(r))
                 return false;
-        problem_raise(to, r->retry.stop_failed ? &resource_stop_failed : &optional_resource_failed, "%s%s",
-                      recent ? "restarted after this failure: " : "", r->retry.cause);
+        problem_raise(
+                to, r->retry.stop_failed ? &problem_resource_stop_failed : &problem_optional_resource_failed,
+                "%s%s", recent ? "restarted after this failure: " : "", r->retry.cause);
         return true;
 }

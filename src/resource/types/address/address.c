@@ -3,6 +3,7 @@
 #include "resource/engine/resource_ops.h"
 
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/resource/mac.h"
 #include "net/address/reachability.h"
@@ -29,56 +30,6 @@ struct address_resource {
 };
 
 #define STRAY_SERIES_GAP span_s(30)
-
-/* Manual: Another program keeps adding a virtual IP to a standby node, or the node answers ARP requests
- * for a copy on `lo`. See [Addresses added by other
- * programs](networks.md#addresses-added-by-other-programs). */
-static const struct problem_type address_on_standby = {
-        .code = "address-on-standby",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 2,
-        .remedy =
-                "remove the address from the node's network configuration, and stop the program that adds it; "
-                "a real server for direct routing needs the sysctl arp_ignore = 1",
-};
-
-/* Manual: A host other than the active node replies for a virtual IP, so a failover would be refused. If
- * the network itself replies for all addresses, set `probe = no`. */
-static const struct problem_type address_conflict = {
-        .code = "address-conflict",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "remove the address from that host; if the reply comes from proxy ARP on a router or switch, set 'probe = no' for the address to skip the duplicate address check",
-};
-
-/* Manual: The gateway or a `verify` host replies to the active node, but not to requests from the virtual
- * IP. */
-static const struct problem_type address_unverified = {
-        .code = "address-unverified",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 15,
-        .remedy = "check the subnet and the static ARP entries of the host that does not reply, and "
-                  "the address filters of the switch",
-};
-
-/* Manual: A virtual IP is outside all subnets that the node has on the configured interface (`device`),
- * and the virtual IP has neither a default `route` nor a `verify` host. */
-static const struct problem_type address_off_subnet = {
-        .code = "address-off-subnet",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 10,
-        .remedy =
-                "correct the address or its 'device' setting. If the address is meant to be outside the interface's subnets, add the router's address to the 'verify' setting, so that haven can confirm that the address is reachable",
-};
-
-/* Manual: A virtual IP is on an InfiniBand interface. haven moves the address, but cannot announce the
- * move to the other hosts. */
-static const struct problem_type address_unannounced = {
-        .code = "address-unannounced",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "replace the address with the OCF agent heartbeat:IPaddr2, which announces addresses on InfiniBand",
-};
 
 static struct address_resource *as_address_resource(struct resource *r)
 {
@@ -358,12 +309,12 @@ static void check_for_stray_address(struct resource *r, const struct problem_sin
                 resource_set_timeout(r, span_ms(1));
         if (stray && a->stray.error)
                 problem_raise(
-                        to, &address_on_standby,
+                        to, &problem_address_on_standby,
                         "another program has added the address to this standby node, and haven cannot remove it: %s",
                         strerror(-a->stray.error));
         else if (a->stray.count > 1 && instant_before(instant_now(), a->stray.series_end))
                 problem_raise(
-                        to, &address_on_standby,
+                        to, &problem_address_on_standby,
                         "another program keeps adding the address to this standby node, and haven keeps removing it");
 }
 
@@ -478,22 +429,23 @@ static void vip_resource_report_problems(struct resource *r, const struct proble
         check_for_stray_address(r, to);
         address_get_problems(as_address_resource(r)->address, &found);
         if (found.exposed_copy[0])
-                problem_raise(to, &address_on_standby, "%s", found.exposed_copy);
+                problem_raise(to, &problem_address_on_standby, "%s", found.exposed_copy);
         /* All nodes see the same conflict, so report it for the whole cluster instead of for this node. */
         cluster.node = "";
         struct problem *conflict =
-                found.conflict[0] ? problem_raise(&cluster, &address_conflict, "%s", found.conflict) : NULL;
+                found.conflict[0] ? problem_raise(&cluster, &problem_address_conflict, "%s", found.conflict)
+                                  : NULL;
         if (conflict && found.conflicting_node[0])
                 problem_set_remedy(
                         conflict,
                         "that host is the node %s, which may be serving clients; leave the address there, and restore the heartbeats",
                         found.conflicting_node);
         if (found.unverified[0])
-                raise_network_problem(r, to, &address_unverified, found.unverified);
+                raise_network_problem(r, to, &problem_address_unverified, found.unverified);
         if (found.unannounced[0])
-                raise_network_problem(r, to, &address_unannounced, found.unannounced);
+                raise_network_problem(r, to, &problem_address_unannounced, found.unannounced);
         if (found.off_subnet[0])
-                raise_network_problem(r, to, &address_off_subnet, found.off_subnet);
+                raise_network_problem(r, to, &problem_address_off_subnet, found.off_subnet);
 }
 
 struct address *resource_get_address(const struct resource *r)

@@ -10,6 +10,7 @@
 
 #include "base/duration.h"
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "net/cloud/account.h"
 #include "net/cloud/settings.h"
@@ -64,36 +65,6 @@ struct address_provider {
                 unsigned failures;
         } switchover;
         char text[ASSIGNMENT_TEXT_SIZE + CLOUD_ERROR_SIZE + 128];
-};
-
-/* Manual: The API or the metadata service of a virtual IP's [cloud provider](cloud.md) does not answer the
- * node, reports errors, or throttles its requests. The problem is also listed for some time after an
- * assignment to the node has timed out. */
-static const struct problem_type provider_unreachable = {
-        .code = "provider-unreachable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "check the node's connection to the provider's API and metadata service, the provider's "
-                  "status page, and whether other programs use up the rate limit",
-};
-
-/* Manual: The cloud provider would not assign a virtual IP to the node. The credentials are missing or
- * invalid, a permission is missing, or the address does not exist. */
-static const struct problem_type provider_refused = {
-        .code = "provider-refused",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "correct the credentials, their permissions, or the address's provider settings",
-};
-
-/* Manual: The cloud provider has not routed a virtual IP to the active node for 15 s, or a start has
- * waited that long for the provider. */
-static const struct problem_type provider_unassigned = {
-        .code = "provider-unassigned",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 15,
-        .remedy = "haven keeps assigning the address, except during maintenance; check the provider's "
-                  "status page, and whether another program or cluster assigns the same address",
 };
 
 static bool is_same_epoch(struct engine_epoch a, struct engine_epoch b)
@@ -260,12 +231,13 @@ static void deprioritize_node_if_stuck(struct address_provider *p, instant now)
         instant deadline = assignment_deadline(p);
 
         if (deadline.us != INSTANT_NEVER.us && reconcile_has_too_many_refusals(&p->cloud.state))
-                deprioritize_node(p, until, &provider_refused, "cannot be assigned to this node", cause);
+                deprioritize_node(p, until, &problem_provider_refused, "cannot be assigned to this node",
+                                  cause);
         else if (instant_reached(now, deadline))
-                deprioritize_node(p, until, &provider_unreachable,
+                deprioritize_node(p, until, &problem_provider_unreachable,
                                   "was not assigned to this node within 'provider-timeout'", cause);
         else if (instant_reached(now, give_way_deadline(p)))
-                deprioritize_node(p, until, &provider_unreachable,
+                deprioritize_node(p, until, &problem_provider_unreachable,
                                   "cannot be moved here from the node that still gets its traffic", cause);
 }
 
@@ -295,8 +267,8 @@ static void decline_switchover(struct address_provider *p, const char *cause)
 {
         p->switchover.stage = SWITCHOVER_DECLINING;
         p->switchover.deadline = instant_now();
-        deprioritize_node(p, p->switchover.deadline, &provider_unreachable, "cannot be assigned to this node",
-                          cause);
+        deprioritize_node(p, p->switchover.deadline, &problem_provider_unreachable,
+                          "cannot be assigned to this node", cause);
 }
 
 /* Moves the API test that precedes a switchover to its next stage. Called when `p->switchover.deadline` is
@@ -394,8 +366,8 @@ static void on_check_reply(struct address_provider *p, instant sent, const struc
                 p->avoided &= p->cloud.state.wanted || !instant_reached(now, p->avoided_until);
         } else {
                 readiness_record_failure(&p->check, now,
-                                         reply->result == CLOUD_REFUSED ? &provider_refused
-                                                                        : &provider_unreachable,
+                                         reply->result == CLOUD_REFUSED ? &problem_provider_refused
+                                                                        : &problem_provider_unreachable,
                                          "%s", reply->error);
         }
         if (p->switchover.stage == SWITCHOVER_CHECKING)
@@ -570,7 +542,8 @@ void address_provider_report_problems(struct address_provider *p, const struct p
         refresh_cloud_request(p);
         readiness_report(&p->check, to);
         if (is_assignment_missing(p) || address_provider_is_starting(p))
-                problem_raise(to, &provider_unassigned, "the address is not assigned to the active node: %s",
+                problem_raise(to, &problem_provider_unassigned,
+                              "the address is not assigned to the active node: %s",
                               unconfirmed_reason(p, view));
         else if (p->avoided && !p->cloud.state.wanted && p->check.failures == 0)
                 problem_raise(to, p->avoid_problem, "the address %s", p->avoid_reason);

@@ -7,6 +7,7 @@
 #include "resource/types/address/bgp_announcement.h"
 
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "net/address/netlink/netlink.h"
 #include "resource/types/address/bgp_daemon.h"
@@ -35,67 +36,6 @@ struct bgp_announcement {
         bool logged; /* The current announcement has been logged. */
         uint32_t recheck;
         char text[PROBLEM_TEXT_SIZE];
-};
-
-/* Manual: The node's routing daemon is not running, or has no established session for the address family.
- * The node is not eligible for groups with such a virtual IP. On the active node, the severity is
- * `service-down`. */
-static const struct problem_type no_session = {
-        .code = "bgp-no-session",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 2,
-        .remedy = "start the routing daemon on that node, and check its sessions with 'birdc show protocols "
-                  "all' or \"vtysh -c 'show bgp summary'\"",
-};
-
-/* Manual: One session is down, and another is established. */
-static const struct problem_type session_down = {
-        .code = "bgp-session-down",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 15,
-        .remedy = "check the router and the path to it; if clients do not depend on this session, list the "
-                  "other sessions in the setting 'bgp-sessions'",
-};
-
-/* Manual: haven cannot query the routing daemon. The node runs the affected groups only if no other node
- * can. */
-static const struct problem_type status_unknown = {
-        .code = "bgp-status-unknown",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .unknown = true,
-        .remedy = "check that the routing daemon responds on that node, and that the settings 'bgp' and "
-                  "'bgp-socket' match it",
-};
-
-/* Manual: The daemon has an established session, but has not exported the route within 5 s. The node runs
- * the group only if no other node can. The problem stays listed after the group has moved, until you run
- * `haven clear GROUP` on that node. On the active node, the severity is `service-down`. */
-static const struct problem_type not_exported = {
-        .code = "bgp-not-exported",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "correct the routing daemon's configuration (see 'bgp' in haven.conf(5)), and then run 'haven clear GROUP' on that node",
-};
-
-/* Manual: The daemon exports an anycast address although the health checks of its group have not passed on
- * that node. */
-static const struct problem_type not_withdrawn = {
-        .code = "bgp-not-withdrawn",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .delay_s = 5,
-        .remedy =
-                "make the routing daemon export only the addresses that haven has marked, instead of all addresses on lo (see 'bgp' in haven.conf(5))",
-};
-
-/* Manual: The daemon exports the route of a virtual IP without the MED that haven has chosen, so the route
- * of a failed node can outrank it. */
-static const struct problem_type med_missing = {
-        .code = "bgp-med-missing",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 5,
-        .remedy =
-                "make the routing daemon export the route's metric as its MED (see 'bgp' in haven.conf(5)); otherwise the route of a failed node can outrank the route of the active node",
 };
 
 uint32_t bgp_med_for_epoch(enum bgp_daemon_type daemon, struct engine_epoch epoch)
@@ -323,14 +263,14 @@ static void raise_session_problems(const struct bgp_announcement *b, const struc
         about.object = object;
         describe_sessions(b, cause, sizeof(cause));
         if (!s) {
-                problem_raise(&about, &status_unknown, "%s", cause);
+                problem_raise(&about, &problem_bgp_status_unknown, "%s", cause);
         } else if (!s->up[0]) {
-                struct problem *p = problem_raise(&about, &no_session, "%s", cause);
+                struct problem *p = problem_raise(&about, &problem_bgp_no_session, "%s", cause);
                 if (b->client.med && b->r->config.kind == RESOURCE_ADDRESS)
                         p->severity = SEVERITY_SERVICE_DOWN;
         } else if (s->down[0]) {
-                problem_raise(&about, &session_down, "BGP sessions of %s are down: %s", daemon_name(b),
-                              s->down);
+                problem_raise(&about, &problem_bgp_session_down, "BGP sessions of %s are down: %s",
+                              daemon_name(b), s->down);
         }
 }
 
@@ -345,18 +285,18 @@ void bgp_announcement_report_problems(struct bgp_announcement *b, const struct p
         b->recheck = to->recheck_generation;
         raise_session_problems(b, to);
         if (b->export_failed) {
-                struct problem *p =
-                        problem_raise(to, &not_exported, "%s %s the route to any established BGP session%s",
-                                      daemon_name(b), missing ? "does not export" : "did not export",
-                                      missing ? "" : " when this node last had the address");
+                struct problem *p = problem_raise(
+                        to, &problem_bgp_not_exported, "%s %s the route to any established BGP session%s",
+                        daemon_name(b), missing ? "does not export" : "did not export",
+                        missing ? "" : " when this node last had the address");
                 if (missing && b->r->config.kind == RESOURCE_ADDRESS)
                         p->severity = SEVERITY_SERVICE_DOWN;
         }
         if (b->withheld && is_exported(b))
-                problem_raise(to, &not_withdrawn,
+                problem_raise(to, &problem_bgp_not_withdrawn,
                               "%s exports the route, although the group's health checks have not passed",
                               daemon_name(b));
         if (b->client.route == BGP_ROUTE_NO_MED && b->r->config.kind == RESOURCE_ADDRESS)
-                problem_raise(to, &med_missing, "%s exports the route without the MED %u", daemon_name(b),
-                              b->client.med);
+                problem_raise(to, &problem_bgp_med_missing, "%s exports the route without the MED %u",
+                              daemon_name(b), b->client.med);
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -16,24 +17,6 @@
 #define PROBE_ROUND span_s(8)
 /* The delay of a failover for an error from which an earlier failover has not led away. */
 #define REPEATED_ERROR_DELAY span_s(600)
-
-/* Manual: A database server or its disk has not responded for half of `hang-timeout`, or for 10 s if that
- * is shorter. On the primary, the severity is `service-down`. */
-static const struct problem_type server_hung = {
-        .code = "data-server-hung",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "check the disks and the load of that node; if the server does not recover, kill its processes, and haven starts it again",
-};
-
-/* Manual: Like `data-server-hung`, but new sessions fail with an error that does not mean "busy", or a
- * file system of the server has failed or is read-only. */
-static const struct problem_type server_refusing = {
-        .code = "data-server-refusing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "fix the reported error on that node; if the server needs a restart, kill its processes, and haven starts it again",
-};
 
 static span hang_timeout(const struct resource *r)
 {
@@ -146,7 +129,8 @@ void hang_detector_report_problems(const struct hang_detector *h, const struct r
 {
         const char *error = hang_detector_probe_error(r);
         char symptom[DATA_TEXT_SIZE] = "or its disk does not respond";
-        const struct problem_type *type = error == NULL ? &server_hung : &server_refusing;
+        const struct problem_type *type =
+                error == NULL ? &problem_data_server_hung : &problem_data_server_refusing;
 
         if (!hang_detector_suspects_hang(h, r))
                 return;

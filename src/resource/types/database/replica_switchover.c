@@ -3,6 +3,7 @@
 #include "resource/types/database/replica_switchover.h"
 
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 
 /* The longest time that a switchover waits for the replica to catch up. It must be less than 90 s, because
  * during a shutdown havend waits only that long for its groups to begin stopping. */
@@ -10,24 +11,6 @@
 
 #define WAITING_FOR_SLOTS                                                                                    \
         "the primary keeps serving, because this replica has no synchronized copy of a failover slot"
-
-/* Manual: A switchover was canceled because the replica did not catch up, and the replica is still
- * lagging. */
-static const struct problem_type replica_lagging = {
-        .code = "data-replica-lagging",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "let the replica catch up by resuming its replay, if paused, or by reducing the write load on the primary; then repeat 'haven move'",
-};
-
-/* Manual: A PostgreSQL primary keeps serving on a node in standby, because the target of the switchover lacks
- * a failover slot. */
-static const struct problem_type switchover_waiting = {
-        .code = "data-switchover-waiting",
-        .severity = SEVERITY_WARNING,
-        .remedy =
-                "fix the cause of data-slot-missing, or drop the slot on the primary; the switchover then continues. 'haven online NODE' for the primary's node cancels it",
-};
 
 void replica_switchover_set_placement(struct replica_switchover *s, const struct replica_placement *placement)
 {
@@ -99,10 +82,10 @@ void replica_switchover_report_problems(const struct replica_switchover *s, cons
                                         const struct problem_sink *to)
 {
         if (s->waits_for_slots && !s->caught_up)
-                problem_raise(to, &switchover_waiting, "%s", WAITING_FOR_SLOTS);
+                problem_raise(to, &problem_data_switchover_waiting, "%s", WAITING_FOR_SLOTS);
         /* A missing slot has its own problem, data-slot-missing. */
         if (r->less_preferred && resource_get_replica_view(r)->status.behind)
                 problem_raise(
-                        to, &replica_lagging,
+                        to, &problem_data_replica_lagging,
                         "the replica is still behind in applying the changes that it has received; this lag caused an earlier switchover to be canceled");
 }

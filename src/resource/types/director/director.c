@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "resource/engine/resource_ops.h"
 #include "resource/types/director/file_cache.h"
@@ -39,16 +40,6 @@ struct director_resource {
          * such files. */
         struct director_file_poller *poller;
         struct loop_timer *poll_timer;
-};
-
-/* Manual: An ldirectord configuration file is missing or invalid on a node. Severity: `redundancy-lost`;
- * `warning` while an earlier version stays in effect. */
-static const struct problem_type ldirectord_file_invalid = {
-        .code = "ldirectord-file-invalid",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 10,
-        .disqualifies = true,
-        .remedy = "restore or correct the file on that node; 'haven check' lists all of its errors",
 };
 
 static struct director_resource *as_director_resource(struct resource *r)
@@ -425,12 +416,13 @@ static void director_resource_report_problems(struct resource *r, const struct p
         struct director_resource *d = as_director_resource(r);
 
         if (d->plan_error[0]) {
-                problem_raise(to, &ldirectord_file_invalid, "the director cannot start: %s", d->plan_error);
+                problem_raise(to, &problem_ldirectord_file_invalid, "the director cannot start: %s",
+                              d->plan_error);
                 return;
         }
         if (d->file_error[0]) {
                 struct problem *p = problem_raise(
-                        to, &ldirectord_file_invalid,
+                        to, &problem_ldirectord_file_invalid,
                         "the ldirectord file is invalid (its last valid version is used until the node reboots): %s",
                         d->file_error);
                 p->severity = SEVERITY_WARNING;

@@ -11,6 +11,7 @@
  * standard output and can keep it open. */
 #include "resource/types/ocf/ocf.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/engine/exec/executable_check.h"
@@ -706,17 +707,11 @@ static int ocf_resource_reconfigure(struct resource *r, const struct config_reso
 
 bool ocf_report_agent_problems(struct resource *r, const struct problem_sink *to)
 {
-        /* Manual: An OCF agent reports that its resource is running but degraded. */
-        static const struct problem_type resource_degraded = {
-                .code = "resource-degraded",
-                .severity = SEVERITY_WARNING,
-                .remedy =
-                        "on that node, repair the fault that the OCF agent reports; haven keeps the resource running meanwhile, but it might fail",
-        };
         struct ocf_resource *o = as_ocf_resource(r);
 
         if (o->degraded && r->state == RESOURCE_STARTED)
-                problem_raise(to, &resource_degraded, "the resource is running, but degraded: %s", r->text);
+                problem_raise(to, &problem_resource_degraded, "the resource is running, but degraded: %s",
+                              r->text);
         return prerequisites_check(&o->prerequisites, r,
                                    &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1, to) != NULL;
 }

@@ -2,6 +2,7 @@
 #include "resource/types/ocf/ocf_probe.h"
 
 #include "base/duration.h"
+#include "base/problem/types.h"
 #include "resource/agent/agent.h"
 #include "resource/types/ocf/crm_tools.h"
 
@@ -14,23 +15,6 @@
 #define SLOW_FAILURE_THRESHOLD span_s(8)
 /* Printed by check_binary in the agents' shell library. */
 #define MISSING_COMMAND_PREFIX "couldn't find command: "
-
-/* Manual: The probe of an OCF agent on a standby node reports "not installed" or "not configured". See
- * haven-agents(5). */
-static const struct problem_type agent_cannot_run = {
-        .code = "agent-cannot-run",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "on that node, install or configure whatever the OCF agent reports as missing, or correct the agent's parameters",
-};
-
-/* Manual: The probe of an OCF agent on a standby node hangs or cannot be started. See haven-agents(5). */
-static const struct problem_type agent_probe_failed = {
-        .code = "agent-probe-failed",
-        .severity = SEVERITY_WARNING,
-        .remedy = "find out on that node why the agent's monitor action hangs or cannot be started",
-};
 
 /* Returns true if another resource or group starts before `r`. That predecessor might provide what the agent
  * reports as missing on a standby node, such as a file system with its configuration. */
@@ -86,13 +70,13 @@ void ocf_probe_record_result(struct ocf_probe *probe, const struct action_result
         if (result->aborted)
                 return;
         if (result->timed_out)
-                readiness_record_failure(&probe->readiness, instant_now(), &agent_probe_failed,
+                readiness_record_failure(&probe->readiness, instant_now(), &problem_agent_probe_failed,
                                          "the probe of agent %s timed out (monitor action)",
                                          config_as_ocf(&probe->program->r.config)->agent);
         else if (refuses && (!starts_after_other_resource(&probe->program->r) ||
                              is_system_command_missing(result->output)))
                 readiness_record_failure(
-                        &probe->readiness, instant_now(), &agent_cannot_run,
+                        &probe->readiness, instant_now(), &problem_agent_cannot_run,
                         "agent %s cannot work on this node: %s",
                         config_as_ocf(&probe->program->r.config)->agent,
                         agent_describe_result(result->status, result->output, result->text, text));
@@ -145,7 +129,7 @@ static bool report_if_probe_hangs(const struct ocf_probe *probe, const struct pr
         if (!check->running || check->expected_duration.us == 0 ||
             !instant_reached(to->now, instant_add(check->started, allowed)))
                 return false;
-        problem_raise(to, &agent_probe_failed,
+        problem_raise(to, &problem_agent_probe_failed,
                       "the probe of agent %s has not finished within %s (monitor action)",
                       config_as_ocf(&probe->program->r.config)->agent, duration_format(allowed, text));
         return true;
@@ -166,7 +150,7 @@ void ocf_probe_check_readiness(struct ocf_probe *probe, const struct problem_sin
                 return;
         int error = !probe->action && readiness_begin_if_due(check, to) ? start_probe(probe) : 0;
         if (error)
-                readiness_record_failure(check, to->now, &agent_probe_failed,
+                readiness_record_failure(check, to->now, &problem_agent_probe_failed,
                                          "cannot run the probe of agent %s: %s",
                                          config_as_ocf(&r->config)->agent, strerror(-error));
         if (!report_if_probe_hangs(probe, to))

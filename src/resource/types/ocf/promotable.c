@@ -7,6 +7,7 @@
 #include "resource/types/ocf/promotable_internal.h"
 
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "resource/types/ocf/crm_tools.h"
 
@@ -199,49 +200,24 @@ static const char *promotable_status_detail(const struct resource *r)
 
 static void promotable_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        /* Manual: For 30 s, the replica of a promotable resource has not been running on a node, or no
-         * replica has had a promotion score of 0 or more. */
-        static const struct problem_type instance_not_promotable = {
-                .code = "instance-not-promotable",
-                .severity = SEVERITY_REDUNDANCY_LOST,
-                .delay_s = 30,
-                .remedy = "repair the service on that node so that it can be promoted; 'haven events' there "
-                          "shows what the OCF agent reports",
-        };
-        /* Manual: For 15 s, the replica of a promotable resource has not replicated, or could not be
-         * asked. See haven-agents(5). */
-        static const struct problem_type instance_not_replicating = {
-                .code = "instance-not-replicating",
-                .severity = SEVERITY_REDUNDANCY_LOST,
-                .remedy =
-                        "repair the replication; see the server's log on that node. Until then, haven refuses "
-                        "a switchover to that node, and a failover loses the writes that the replica lacks",
-        };
-        /* Manual: The primary of a promotable resource has not answered haven's queries for 15 s. */
-        static const struct problem_type instance_hung = {
-                .code = "instance-hung",
-                .severity = SEVERITY_SERVICE_DOWN,
-                .delay_s = 10,
-                .remedy =
-                        "see the server's log on that node; haven recovers the resource when the agent's monitor action times out",
-        };
         struct promotable_resource *p = as_promotable_resource(r);
         bool starting = p->change == CHANGE_START && p->start_failures == 0;
 
         if (p->role == ROLE_PROMOTED && ocf_replication_is_unanswered(p))
-                problem_raise(to, &instance_hung, "the primary does not answer");
+                problem_raise(to, &problem_instance_hung, "the primary does not answer");
         if (ocf_report_agent_problems(p->instance, to) || promotable_desired_role(p) != ROLE_UNPROMOTED ||
             r->state == RESOURCE_STOPPING || promotable_is_replica_in_maintenance(p))
                 return;
         if (p->role != ROLE_UNPROMOTED)
-                problem_raise(to, &instance_not_promotable, "the instance is not running as a replica%s%s",
+                problem_raise(to, &problem_instance_not_promotable,
+                              "the instance is not running as a replica%s%s",
                               p->failure_reason[0] ? ": " : "", p->failure_reason)
                         ->confirmed &= !starting;
         else if (p->replication.broken)
-                problem_raise(to, &instance_not_replicating, "the replica does not replicate: %s",
+                problem_raise(to, &problem_instance_not_replicating, "the replica does not replicate: %s",
                               p->replication.error);
         else if (!promotion_has_candidate(p))
-                problem_raise(to, &instance_not_promotable, "%s", promotion_blocked_reason(p));
+                problem_raise(to, &problem_instance_not_promotable, "%s", promotion_blocked_reason(p));
 }
 
 const struct resource_ops resource_ops_promotable = {

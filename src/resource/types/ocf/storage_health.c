@@ -3,6 +3,7 @@
 #include "resource/types/ocf/storage_health.h"
 
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/redact.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
@@ -46,151 +47,15 @@ struct storage_health {
         instant overdue_at; /* When the running health check counts as hung. */
 };
 
-/* Manual: On a node that does not have the file system mounted, its device or disk heartbeat partition is
- * missing, unreadable, write-protected or in use, or the check hangs. */
-static const struct problem_type device_unusable = {
-        .code = "filesystem-device-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "on that node, make sure that the device is present, responding, writable and not in use; if it is the wrong device, correct the setting 'device' or 'lease' (the partition for the disk heartbeat)",
-};
-
-/* Manual: The mount point is not a directory, cannot be created, or has another file system mounted on it. */
-static const struct problem_type mount_point_unusable = {
-        .code = "filesystem-mount-point-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "on that node, make sure that the mount point is an accessible directory with nothing mounted on it",
-};
-
-/* Manual: The device is blank, its contents do not match `type` or `key`, or the running kernel does not
- * support the file system. */
-static const struct problem_type type_unusable = {
-        .code = "filesystem-type-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "check that the device is the intended disk, that the settings 'type' (file system type) and 'key' (LUKS key file) match it, and that the modules of the running kernel are installed",
-};
-
-/* Manual: The node's LUKS key file does not unlock the device, or cryptsetup fails to test it. */
-static const struct problem_type key_unusable = {
-        .code = "filesystem-key-unusable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "copy the correct key file to that node, and test it with 'cryptsetup open --test-passphrase --key-file FILE DEVICE'",
-};
-
-/* Manual: The kernel has found errors in a mounted ext4 file system. */
-static const struct problem_type filesystem_errors = {
-        .code = "filesystem-errors",
-        .severity = SEVERITY_WARNING,
-        .remedy = "read the kernel log, then restart or move the group; haven runs e2fsck before it "
-                  "mounts the file system again",
-};
-
-/* Manual: The active node cannot write the disk heartbeat or verify its SCSI reservation. */
-static const struct problem_type guard_failing = {
-        .code = "filesystem-guard-failing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .remedy = "check the disk and the paths to it on that node",
-};
-
-/* Manual: The NFS server is running, but clients cannot mount one of its exports. */
-static const struct problem_type export_unavailable = {
-        .code = "nfs-export-unavailable",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .remedy = "correct the setting 'export' or the exported directory, and restart the group",
-};
-
-/* Manual: The file system for the client recovery records is full or read-only, so clients can lose their
- * locks in a failover. */
-static const struct problem_type state_unwritable = {
-        .code = "nfs-state-unwritable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy =
-                "make sure that the directory is writable and has free space, or set 'state' (where the NFS server stores its client recovery records) to a directory on another file system of the group",
-};
-
-/* Manual: NFS-Ganesha is installed without its VFS module. */
-static const struct problem_type module_missing = {
-        .code = "nfs-module-missing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "install the package nfs-ganesha-vfs on that node",
-};
-
-/* Manual: Another NFS server answers on the port, on a node that does not run the group. */
-static const struct problem_type port_in_use = {
-        .code = "nfs-port-in-use",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy = "run 'systemctl disable --now nfs-server nfs-ganesha' on that node",
-};
-
-/* Manual: A node could not start a server with `nfsv3 = yes`: rpcbind is not running, rpc.statd is not
- * installed, or another NFSv3 service is running. */
-static const struct problem_type locking_unavailable = {
-        .code = "nfs-locking-unavailable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "on that node, install the packages rpcbind and nfs-common, unmount all NFSv3 mounts that use locks, and run 'systemctl enable --now rpcbind' and 'systemctl mask --now rpc-statd'",
-};
-
-/* Manual: The helper program that checks a file system or an NFS server could not be run, or has crashed. */
-static const struct problem_type check_failed = {
-        .code = "storage-check-failed",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "make sure that haven's helper programs are installed on that node, and that the node has not run out of memory or processes",
-};
-
-/* Manual: The brick of an online node is not connected. */
-static const struct problem_type brick_offline = {
-        .code = "gluster-brick-offline",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 15,
-        .remedy =
-                "on that node, check that the brick's disk is mounted and that glusterd is running (see /var/log/glusterfs/bricks); when the brick directory is intact, run 'gluster volume start VOLUME force'",
-};
-
-/* Manual: All bricks are connected, but consecutive health checks have found files that need healing. */
-static const struct problem_type heal_pending = {
-        .code = "gluster-heal-pending",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 15,
-        .remedy =
-                "keep all nodes running until the files are healed; 'gluster volume heal VOLUME info' lists them",
-};
-
-/* Manual: GlusterFS cannot decide which copy of a file is correct. */
-static const struct problem_type split_brain = {
-        .code = "gluster-split-brain",
-        .severity = SEVERITY_SERVICE_DOWN,
-        .remedy =
-                "list the files with 'gluster volume heal VOLUME info split-brain', and choose the correct copy of each",
-};
-
-/* Manual: glusterd does not report the heal status, or a health check of the volume has returned no result
- * for 25 s. */
-static const struct problem_type status_unknown = {
-        .code = "gluster-status-unknown",
-        .severity = SEVERITY_WARNING,
-        .delay_s = 15,
-        .unknown = true,
-        .remedy = "check that glusterd is running on that node; see /var/log/glusterfs/glusterd.log",
-};
-
 static const struct problem_type *const helper_problem_types[] = {
-        &device_unusable,    &mount_point_unusable, &type_unusable,  &filesystem_errors, &guard_failing,
-        &export_unavailable, &state_unwritable,     &brick_offline,  &heal_pending,      &split_brain,
-        &module_missing,     &port_in_use,          &status_unknown, &key_unusable,      &locking_unavailable,
+        &problem_filesystem_device_unusable, &problem_filesystem_mount_point_unusable,
+        &problem_filesystem_type_unusable,   &problem_filesystem_errors,
+        &problem_filesystem_guard_failing,   &problem_nfs_export_unavailable,
+        &problem_nfs_state_unwritable,       &problem_gluster_brick_offline,
+        &problem_gluster_heal_pending,       &problem_gluster_split_brain,
+        &problem_nfs_module_missing,         &problem_nfs_port_in_use,
+        &problem_gluster_status_unknown,     &problem_filesystem_key_unusable,
+        &problem_nfs_locking_unavailable,
 };
 
 /* --- Output of the helper programs --- */
@@ -286,7 +151,7 @@ static void supervise_health_check(struct storage_health *s, const struct proble
                 program_run_health_check_now(&p->r);
         }
         if (p->r.config.kind == RESOURCE_GLUSTER && instant_reached(to->now, s->overdue_at))
-                problem_raise(to, &status_unknown,
+                problem_raise(to, &problem_gluster_status_unknown,
                               "the health check of the volume has returned no result for more than 25 s")
                         ->confirmed = true;
 }
@@ -368,7 +233,7 @@ static void on_probe_done(void *user, const struct action_result *result)
         else if (parse_helper_problems(result->output, &f, 1) == 1)
                 readiness_record_failure(&s->standby, instant_now(), f.type, "%s", f.cause);
         else
-                readiness_record_failure(&s->standby, instant_now(), &check_failed,
+                readiness_record_failure(&s->standby, instant_now(), &problem_storage_check_failed,
                                          "cannot check whether this node could start the resource: %s",
                                          result->text);
 }
@@ -425,8 +290,8 @@ static void start_readiness_probe(struct storage_health *s, const struct config_
 
         resource_strv_free(environment);
         if (error)
-                readiness_record_failure(&s->standby, instant_now(), &check_failed, "cannot run %s: %s",
-                                         s->helper, strerror(-error));
+                readiness_record_failure(&s->standby, instant_now(), &problem_storage_check_failed,
+                                         "cannot run %s: %s", s->helper, strerror(-error));
 }
 
 /* Runs the readiness check of a stopped resource. While the resource is running, its health check is used
@@ -445,7 +310,7 @@ static void check_standby_readiness(struct storage_health *s, const struct probl
                 start_readiness_probe(s, &config->group[g]);
         if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
             instant_reached(to->now, instant_add(s->standby.started, HANG_THRESHOLD)))
-                problem_raise(to, &device_unusable,
+                problem_raise(to, &problem_filesystem_device_unusable,
                               "the check of %s and its mount point hangs; the disk might not be responding",
                               config_as_filesystem(&r->config)->device);
         else

@@ -2,6 +2,7 @@
  * loopback interface (src/resource/director/loopback_vip.h). Unlike the virtual IP of an `address` resource,
  * it is configured on several nodes at once. */
 #include "base/problem/problem.h"
+#include "base/problem/types.h"
 #include "resource/director/loopback_vip.h"
 #include "resource/engine/resource_ops.h"
 
@@ -18,15 +19,6 @@ struct realserver_resource {
         char state_path[256];
         /* GROUP/ADDRESS%INTERFACE, which identifies this resource to resource/director/loopback_vip.h. */
         char owner_id[192];
-};
-
-/* Manual: The `device` of a `realserver` resource does not exist on a node. */
-static const struct problem_type realserver_interface_missing = {
-        .code = "realserver-interface-missing",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .disqualifies = true,
-        .remedy = "create the interface on that node, or correct the setting 'device'",
 };
 
 static struct loopback_vip loopback_from_resource(struct resource *r)
@@ -120,7 +112,7 @@ static void realserver_report_problems(struct resource *r, const struct problem_
         if (r->state != RESOURCE_STARTED && r->config.realserver.ip.family == AF_INET &&
             r->config.realserver.device[0] && if_nametoindex(r->config.realserver.device) == 0 &&
             errno == ENODEV)
-                problem_raise(to, &realserver_interface_missing, "interface %s does not exist",
+                problem_raise(to, &problem_realserver_interface_missing, "interface %s does not exist",
                               r->config.realserver.device);
 }
 

@@ -4,6 +4,7 @@
 #include "resource/types/service/service_internal.h"
 
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/engine/resource_ops.h"
@@ -14,39 +15,11 @@
 
 #define LOAD_STATE_QUERY_TIMEOUT span_s(15)
 
-/* Manual: A node of a group with `service` resources cannot query systemd. */
-static const struct problem_type systemd_unreachable = {
-        .code = "systemd-unreachable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 10,
-        .disqualifies = true,
-        .remedy =
-                "check that systemd and D-Bus are running on that node, for example with 'systemctl status dbus'",
-};
-
-/* Manual: The unit of a `service` resource is missing, masked or invalid on a node. */
-static const struct problem_type unit_not_loadable = {
-        .code = "unit-not-loadable",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .disqualifies = true,
-        .remedy =
-                "install, unmask or correct the unit on that node, then run 'systemctl daemon-reload' there",
-};
-
-/* Manual: The process of a frozen unit has died, and systemd 256 or later cannot start the unit again. */
-static const struct problem_type unit_stuck_frozen = {
-        .code = "unit-stuck-frozen",
-        .severity = SEVERITY_REDUNDANCY_LOST,
-        .delay_s = 5,
-        .disqualifies = true,
-        .remedy = "reboot that node, because systemd can neither thaw nor start the unit",
-};
-
 void service_resource_on_load_failed(void *user, const char *error)
 {
         struct service_resource *s = user;
 
-        readiness_record_failure(&s->readiness, instant_now(), &systemd_unreachable,
+        readiness_record_failure(&s->readiness, instant_now(), &problem_systemd_unreachable,
                                  "cannot query systemd: %s", error);
 }
 
@@ -68,7 +41,7 @@ void service_resource_on_load_state(void *user, const char *load_state, const st
         if (strcmp(load_state, "loaded") == 0)
                 readiness_record_success(&s->readiness, instant_now());
         else
-                readiness_record_failure(&s->readiness, instant_now(), &unit_not_loadable,
+                readiness_record_failure(&s->readiness, instant_now(), &problem_unit_not_loadable,
                                          "systemd cannot load %s: its load state is '%s'",
                                          s->r.config.service.unit, load_state);
 }
@@ -94,19 +67,19 @@ void service_resource_report_problems(struct resource *r, const struct problem_s
         struct problem_sink about = *to;
 
         if (check->running && instant_reached(to->now, instant_add(check->started, LOAD_STATE_QUERY_TIMEOUT)))
-                readiness_record_failure(check, to->now, &systemd_unreachable,
+                readiness_record_failure(check, to->now, &problem_systemd_unreachable,
                                          "systemd has not answered within 15 s");
         if (readiness_begin_if_due(check, to) &&
             systemd_unit_query_load_state(as_service_resource(r)->unit) < 0)
-                readiness_record_failure(check, to->now, &systemd_unreachable, "%s",
+                readiness_record_failure(check, to->now, &problem_systemd_unreachable, "%s",
                                          systemd_bus_last_error(r->context->bus));
-        if (check->failures > 0 && check->type == &systemd_unreachable)
+        if (check->failures > 0 && check->type == &problem_systemd_unreachable)
                 /* Report the problem against systemd itself, so that all services of the group share one
                  * entry. */
                 about.object = "program systemd";
         readiness_report(check, &about);
         if (as_service_resource(r)->stuck)
-                problem_raise(to, &unit_stuck_frozen, "the process of %s died while the unit was frozen",
-                              r->config.service.unit);
+                problem_raise(to, &problem_unit_stuck_frozen,
+                              "the process of %s died while the unit was frozen", r->config.service.unit);
         check_unit_prerequisites(as_service_resource(r), to);
 }

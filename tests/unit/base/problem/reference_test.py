@@ -7,9 +7,8 @@ ROOT = Path(__file__).resolve().parents[4]
 
 def defined():
     """The code and the initializer of every problem type."""
-    text = "".join(path.read_text(encoding="utf-8") for path in sorted((ROOT / "src").rglob("*.c")))
-    bodies = re.findall(r"const struct problem_type \w+(?:\[\w*\])? = \{(.*?)\};", text, re.S)
-    return [(part.split('"')[0], part) for body in bodies for part in re.split(r'\.code\s*=\s*"', body)[1:]]
+    text = (ROOT / "src/base/problem/problems.def").read_text(encoding="utf-8")
+    return re.findall(r'^PROBLEM\(\w+,\s*"([^"]+)",(.*?)\)$', text, re.S | re.M)
 
 
 def documented():
@@ -29,5 +28,12 @@ def test_every_type_has_a_remedy_and_its_documented_severity():
     severities = dict(documented())
     for code, body in defined():
         assert ".remedy" in body, code
-        severity = re.search(r"\.severity\s*=\s*SEVERITY_(\w+)", body)[1].lower().replace("_", "-")
+        severity = re.search(r"\w+", body)[0].lower().replace("_", "-")
         assert code == "problems-omitted" or "`%s`" % severity in severities[code], code
+
+
+def test_source_uses_every_type_and_defines_no_other():
+    text = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "src").rglob("*.c"))
+    used = set(re.findall(r"&problem_(\w+)", text))
+    assert [code for code, _ in defined() if code.replace("-", "_") not in used] == []
+    assert re.findall(r'\.code = "([^"]+)",\s*\.severity', text) == []
