@@ -1,6 +1,8 @@
 /* Reads small files, and replaces them in ways that survive a power failure or a full disk. */
 #include "base/file.h"
 
+#include "base/array.h"
+#include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/io.h"
 
@@ -10,6 +12,7 @@
 #include <linux/fs.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -26,6 +29,117 @@ ssize_t file_read(const char *path, void *buffer, size_t size)
         ssize_t excess = n == (ssize_t)size ? io_read_up_to(fd, &byte, 1) : 0;
         close(fd);
         return excess < 0 ? excess : excess > 0 ? -EFBIG : n;
+}
+
+ssize_t file_read_text(const char *path, char *text, size_t size)
+{
+        ssize_t n = file_read(path, text, size - 1);
+
+        text[n > 0 ? n : 0] = '\0';
+        return n;
+}
+
+ssize_t file_read_head(const char *path, char *text, size_t size)
+{
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+        ssize_t n = fd == -1 ? -errno : io_read_up_to(fd, text, size - 1);
+
+        text[n > 0 ? n : 0] = '\0';
+        return n;
+}
+
+int file_read_line(const char *path, char *line, size_t size)
+{
+        ssize_t n = file_read_head(path, line, size);
+
+        line[strcspn(line, "\n")] = '\0';
+        return n < 0 ? (int)n : 0;
+}
+
+long long file_read_number(const char *path, long long fallback)
+{
+        char text[32], *end;
+
+        (void)file_read_head(path, text, sizeof(text));
+        long long number = strtoll(text, &end, 10);
+        return end == text ? fallback : number;
+}
+
+int file_read_at(const char *path, void *bytes, size_t n, off_t offset)
+{
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        return fd == -1 ? -errno : io_pread_all(fd, bytes, n, (uint64_t)offset);
+}
+
+/* The size from fstat() is of no use, because it is 0 for the files in /proc. */
+static ssize_t read_to_end(int fd, size_t limit, char **text)
+{
+        size_t used = 0, capacity = 0;
+
+        while (used == capacity) {
+                if (!ARRAY_RESERVE(*text, capacity, used + BUFSIZ))
+                        return -ENOMEM;
+                ssize_t n = io_read_up_to(fd, *text + used, capacity - used);
+                if (n < 0)
+                        return n;
+                used += (size_t)n;
+                if (used > limit)
+                        return -EFBIG;
+        }
+        (*text)[used] = '\0';
+        return (ssize_t)used;
+}
+
+ssize_t file_read_all(const char *path, size_t limit, char **ret_text)
+{
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        *ret_text = NULL;
+        ssize_t n = fd == -1 ? -errno : read_to_end(fd, limit, ret_text);
+        if (n < 0) {
+                free(*ret_text);
+                *ret_text = NULL;
+        }
+        return n;
+}
+
+bool file_has_content(const char *path, const void *bytes, size_t n)
+{
+        char *present = malloc(n + 1);
+        bool same = present && file_read(path, present, n) == (ssize_t)n && memcmp(present, bytes, n) == 0;
+
+        free(present);
+        return same;
+}
+
+FILE *file_open_stream(const char *path)
+{
+        return fopen(path, "re");
+}
+
+int file_write_value(const char *path, const char *text)
+{
+        auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+        return fd == -1 ? -errno : io_write_all(fd, text, strlen(text));
+}
+
+int file_write_text(const char *path, const char *text, mode_t mode)
+{
+        int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+
+        if (fd == -1)
+                return -errno;
+        int error = io_write_all(fd, text, strlen(text));
+        return close(fd) == -1 && !error ? -errno : error;
+}
+
+int file_sync(const char *path)
+{
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        return fd == -1 || fsync(fd) == -1 ? -errno : 0;
 }
 
 static int write_and_fsync_file(const char *path, const void *bytes, size_t n, mode_t mode)

@@ -1,7 +1,7 @@
 /* Validates the contents of a password or token file and extracts its first line. */
 #include "base/secret.h"
 
-#include "base/encoding.h"
+#include "base/parse.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* Reads a configuration file, and checks its size, permissions and encoding. */
 #include "config/parser/source_file.h"
 
-#include "base/encoding.h"
 #include "base/io.h"
+#include "base/parse.h"
 #include "config/parser/syntax_tree.h"
 
 #include <errno.h>

@@ -7,9 +7,9 @@
  * moment when haven-core stopped. */
 #include "monitor/check/checker_internal.h"
 
-#include "base/boot_id.h"
 #include "base/bytes.h"
 #include "base/file.h"
+#include "base/system/boot_id.h"
 #include "base/text.h"
 #include "monitor/check/protocol.h"
 

@@ -1,8 +1,8 @@
 /* Reads, writes, generates and rotates the cluster key (key.h). */
 #include "net/heartbeat/key.h"
 
-#include "base/encoding.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <assert.h>

@@ -1,8 +1,8 @@
 /* Encodes and decodes the poison pill blocks on the shared disk, for haven-pill and haven-fence-disk. */
 #include "quorum/pill/format.h"
 
-#include "base/boot_id.h"
 #include "base/bytes.h"
+#include "base/system/boot_id.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -2,9 +2,9 @@
  * complete requests to routes.c. */
 #include "tools/web/server.h"
 
-#include "base/encoding.h"
 #include "base/log.h"
 #include "base/net/vrf.h"
+#include "base/parse.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "tools/web/auth/accounts.h"

@@ -1,5 +1,5 @@
 /* Tests the form of the boot ID, on which stored formats depend. */
-#include "base/boot_id.h"
+#include "base/system/boot_id.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

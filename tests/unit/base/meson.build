@@ -9,3 +9,5 @@ test('base-clock', executable('test-base-clock', 'clock_test.c', dependencies: [
 test('base-io', executable('test-base-io', 'io_test.c', dependencies: [base, cmocka]))
 test('base-json', executable('test-base-json', 'json_test.c', dependencies: [base, jansson, cmocka]))
 test('base-handle', executable('test-base-handle', 'handle_test.c', dependencies: [base, uv, cmocka]))
+test('base-values', executable('test-base-values', 'values_test.c', dependencies: [base, cmocka]))
+test('base-system', executable('test-base-system', 'system_test.c', dependencies: [base, cmocka]))

@@ -4,8 +4,8 @@
 #include "daemon/core/core.h"
 
 #include "api/library/status_file.h"
-#include "base/boot_id.h"
 #include "base/log.h"
+#include "base/system/boot_id.h"
 #include "base/text.h"
 
 #include <errno.h>

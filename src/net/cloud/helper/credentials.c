@@ -1,8 +1,8 @@
 /* Reads and parses the credentials file. */
 #include "net/cloud/helper/credentials.h"
 
-#include "base/encoding.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/text.h"
 

@@ -5,8 +5,8 @@
  * (sync_relay_log = 1). */
 #include "resource/database/mariadb/saved_state.h"
 
-#include "base/boot_id.h"
 #include "base/log.h"
+#include "base/system/boot_id.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 

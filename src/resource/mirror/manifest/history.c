@@ -4,8 +4,8 @@
  * functions are declared in mirror.h. */
 #include "resource/mirror/mirror.h"
 
-#include "base/boot_id.h"
 #include "base/log.h"
+#include "base/system/boot_id.h"
 #include "base/text.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/scan/content.h"

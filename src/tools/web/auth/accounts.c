@@ -1,8 +1,8 @@
 /* Parses the users file of haven-web, and verifies passwords in child processes. */
 #include "tools/web/auth/accounts.h"
 
-#include "base/encoding.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/web/auth/accounts_format.h"
 

@@ -2,9 +2,9 @@
  * restart. */
 #include "tools/web/auth/session.h"
 
-#include "base/boot_id.h"
 #include "base/instant.h"
 #include "base/log.h"
+#include "base/system/boot_id.h"
 #include "base/text.h"
 #include "state/paths.h"
 

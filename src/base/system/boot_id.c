@@ -1,5 +1,5 @@
 /* Reads the kernel's boot ID from /proc. libhaven has its own copy, because it does not link this library. */
-#include "base/boot_id.h"
+#include "base/system/boot_id.h"
 
 #include "base/file.h"
 

@@ -1,0 +1,22 @@
+/* Lists processes in /proc. */
+#include "base/system/proc.h"
+
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
+
+pid_t proc_next_pid(DIR *proc)
+{
+        uint32_t pid;
+
+        for (const struct dirent *e; (e = directory_next(proc));)
+                if (number_parse_u32(e->d_name, &pid))
+                        return (pid_t)pid;
+        return 0;
+}
+
+bool proc_read_name(pid_t pid, char *name, size_t size)
+{
+        return file_read_line(PATH_FORMAT("/proc/%d/comm", pid), name, size) == 0;
+}

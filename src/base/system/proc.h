@@ -1,0 +1,13 @@
+/* Lists processes in /proc. A process can exit at any time, so every later access to its files can fail. */
+#pragma once
+
+#include <dirent.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* Returns the next process in `proc`, which is the result of opendir("/proc"). Returns 0 at the end, or if
+ * `proc` is NULL. */
+pid_t proc_next_pid(DIR *proc);
+
+/* Reads the command name of a process. Returns false and stores "" if the name cannot be read. */
+bool proc_read_name(pid_t pid, char *name, size_t size);
