@@ -21,8 +21,8 @@ disk. The node that runs the group is the primary, and the other nodes of the gr
 replication, and resynchronizes a node that returns. When the primary fails, a replica takes over with all acknowledged writes.
 
 A group can contain one database, which starts before its other resources. Disable the server's systemd unit. A cluster with an even number
-of nodes needs an arbiter of the type witness, disk, etcd or fence. With *accept-split*, the group runs without one, and a network partition
-can lose the writes of one side.
+of nodes needs an arbiter of the type witness, disk, etcd, fence or majority. With *accept-split*, the group runs without one, and a network
+partition can lose the writes of one side.
 
 *haven status* calls the data on one node a "copy". In JSON, the role "leads" means primary and "follows" means replica, and "counts" is
 true for the primary and each synchronous replica. The members "asynchronous", "never_promoted" and "delay_us" reflect the settings.

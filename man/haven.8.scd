@@ -129,8 +129,8 @@ at most 63 bytes.
 # APPLICATIONS AND LOCKS
 
 *active* _GROUP_
-	Exits with 0 if the group is running on this node, 1 if it is not, 2 if it is unknown, and 3 if havend is not running. The command does
-	not contact havend, so it answers even during a restart. Example for a systemd unit: *ExecCondition=haven active shop*.
+	Exits with 0 if the group is running on this node, 1 if it is not, 2 if there is no such group, and 3 if havend is not running. The
+	command does not contact havend, so it answers even during a restart. Example for a systemd unit: *ExecCondition=haven active shop*.
 
 *run* [*-w*|*--wait*] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _GROUP_ *--* _COMMAND_...
 	Runs _COMMAND_ only while the group is running on this node. See *haven-run*(8).

@@ -13,8 +13,9 @@ _/etc/haven/haven.conf_
 The configuration file is the same on every node. It defines the cluster, its nodes, and groups of resources. _concepts.md_ explains the
 terms, and _settings.md_ is an index of all settings.
 
-If the file contains any error, *havend*(8) refuses to start and *haven reload* changes nothing. *haven check* reports up to 100 errors,
-each with its file and line. *haven check --print* prints the full configuration, including all defaults.
+If the file contains any error, *haven reload* changes nothing. *havend*(8) then starts with the last configuration that was in effect, or
+refuses to start if there is none. *haven check* reports up to 100 errors, each with its file and line. *haven check --print* prints the
+full configuration, including all defaults.
 
 A node sends no heartbeats while it applies a reload, which takes about 100 ms with 1000 load-balanced services of ten real servers each.
 *haven check* warns if the pause is long compared with the failure timeout.
@@ -80,8 +81,8 @@ Other users of the machine can see the arguments of a running command, so prefer
 
 ## cluster
 
-The *cluster* _NAME_ section appears exactly once. The cluster name, *port*, *multicast-group*, *multicast-ttl* and the arbiter type can be
-changed only while havend is stopped on all nodes.
+The *cluster* _NAME_ section appears exactly once. The cluster name, *port*, *multicast-group* and *multicast-ttl* can be changed only while
+havend is stopped on all nodes.
 
 *key* = _PATH_
 	File with the cluster key, from *haven keygen*. It is read at the start and at each reload. During a rotation, it has a second key on a
