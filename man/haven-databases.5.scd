@@ -360,7 +360,8 @@ A failover ends the blocking sessions at once, and a switchover after half a sec
 haven starts the server itself, with the *Environment*, *EnvironmentFile* and *Limit* settings of the systemd unit that would otherwise run
 it. That unit is _postgresql@VERSION-NAME_ in Debian's layout, _postgresql_ or _postgresql-VERSION_ for data in _/var/lib/pgsql_, and
 _mariadb_, _mysql_ or _mysqld_ for a server with the default option file. MariaDB and MySQL also get the options in *MYSQLD_OPTS*, and
-PostgreSQL the variables in Debian's file _environment_. *haven check* lists your other changes to the unit, which haven ignores.
+PostgreSQL the variables in Debian's file _environment_. haven creates each *RuntimeDirectory* that is directly in _/run_, and
+_/run/mysqld_. *haven check* lists your other changes to the unit, which haven ignores.
 
 Changes apply at the server's next start. After raising a limit, or changing a file that only root can read, run *haven restart* first.
 

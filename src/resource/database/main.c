@@ -149,8 +149,10 @@ static void switch_to_user(const char *name, const char *engine)
         setenv("LOGNAME", name, 1);
         if (getuid() == uid && uid != 0)
                 return;
-        if (!check_mode)
+        if (!check_mode) {
                 create_state_directory(uid, gid);
+                data_unit_create_runtime_directories(uid, gid);
+        }
         if (initgroups(name, gid) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 

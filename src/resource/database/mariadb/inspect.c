@@ -50,9 +50,11 @@ pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
         return 0;
 }
 
-static bool process_has_argument(pid_t pid, const char *argument)
+/* Returns the rest of the process's first argument that begins with `prefix`, in a static buffer, or NULL. */
+static const char *find_process_argument(pid_t pid, const char *prefix)
 {
-        char path[64], text[8192];
+        static char text[8192];
+        char path[64];
 
         text_format(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
         int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -60,12 +62,31 @@ static bool process_has_argument(pid_t pid, const char *argument)
         if (fd != -1)
                 close(fd);
         if (n <= 0)
-                return false;
+                return NULL;
         text[n] = '\0';
         for (const char *at = text; at < text + n; at += strlen(at) + 1)
-                if (strcmp(at, argument) == 0)
-                        return true;
-        return false;
+                if (strncmp(at, prefix, strlen(prefix)) == 0)
+                        return at + strlen(prefix);
+        return NULL;
+}
+
+static bool process_has_argument(pid_t pid, const char *argument)
+{
+        const char *rest = find_process_argument(pid, argument);
+
+        return rest != NULL && rest[0] == '\0';
+}
+
+/* A running server keeps the socket that it was started with. */
+static void locate_socket(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        const char *path = m->state.pid > 0 ? find_process_argument(m->state.pid, "--socket=") : NULL;
+
+        if (path != NULL && path[0] == '/')
+                text_copy(m->config.socket, sizeof(m->config.socket), path);
+        else
+                (void)maria_config_update_socket(&d->settings, &m->config);
 }
 
 /* Returns the server that haven has started, according to its PID file, or 0. */
@@ -533,6 +554,8 @@ void maria_inspect(struct data_context *d)
                 m->state.pid = d->server.pid != 0 ? d->server.pid : find_lingering_server(d);
         if (m->state.pid <= 0 && !m->state.in_other_namespace && maria_flavor.may_lose_locks)
                 m->state.pid = find_server_by_pid_file(&d->settings);
+        if (m->state.pid <= 0 || m->sql == NULL)
+                locate_socket(d);
         watch_server_exit(d);
         d->observed.role = DATA_ROLE_DOWN;
         if (m->state.pid > 0) {

@@ -204,6 +204,23 @@ void data_unit_open(const char *engine, const struct data_settings *s)
         (void)read_unit(OPEN_TIMEOUT);
 }
 
+/* Some units of MariaDB and MySQL create /run/mysqld with a command, and a masked unit has no settings. Nested
+ * directories are left out, because the server's user could redirect their path. */
+void data_unit_create_runtime_directories(uid_t uid, gid_t gid)
+{
+        bool needs_mysqld = json_object_size(unit.properties) > 0 && !strstr(unit.name, "postgresql");
+        const char *mode = property("RuntimeDirectoryMode");
+        char names[DATA_PATH_SIZE], path[DATA_PATH_SIZE + 8], *at = names, *name;
+
+        text_format(names, sizeof(names), "%s %s", needs_mysqld ? "mysqld" : "",
+                    property("RuntimeDirectory"));
+        while ((name = strsep(&at, " ")) != NULL) {
+                text_format(path, sizeof(path), "/run/%s", name);
+                if (name[0] && !strchr(name, '/') && mkdir(path, 0700) == 0 && lchown(path, uid, gid) == 0)
+                        (void)chmod(path, mode[0] ? (mode_t)strtoul(mode, NULL, 8) : 0755);
+        }
+}
+
 const char *data_unit_refresh(void)
 {
         return read_unit(REFRESH_TIMEOUT);
@@ -256,7 +273,8 @@ static bool is_applied(const char *directive)
                 if (strcmp(directive, limits[i].name) == 0)
                         return true;
         return text_has_word(
-                "Environment EnvironmentFile RequiresMountsFor Description Documentation WantedBy Alias",
+                "Environment EnvironmentFile RequiresMountsFor RuntimeDirectory RuntimeDirectoryMode "
+                "Description Documentation WantedBy Alias",
                 directive);
 }
 

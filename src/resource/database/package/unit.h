@@ -7,6 +7,8 @@
 /* Reads the unit for the first time. Must be called before root privileges are dropped, because only root can
  * raise hard limits and read every environment file. */
 void data_unit_open(const char *engine, const struct data_settings *s);
+/* Creates the unit's missing directories in /run for the server's user. Requires root. */
+void data_unit_create_runtime_directories(uid_t uid, gid_t gid);
 /* Reads the unit again, before the server starts. Returns what cannot be applied, or NULL. */
 const char *data_unit_refresh(void);
 

@@ -144,6 +144,7 @@ def test_a_primary_that_has_sent_a_copy_is_found_by_the_next_helper(start):
     alpha = c.machine("alpha")
     server = alpha.pids("mysqld")
     with written(c) as writer:
+        alpha.run("sed", "-i", "s/mysqld.sock/next.sock/", "/etc/mysql/my.cnf")  # This applies only from the next start.
         alpha.kill(pid for pid, process in c["alpha"].processes().items() if process[1] == "haven-data")
         writer.wait_commit(timeout=60)
         c.move_when_fit(GROUP, "beta")
@@ -376,6 +377,21 @@ def test_a_full_disk_loses_nothing(start, name):
         wait(c, lambda: c.owner(GROUP) == "beta" if name == "alpha" else not copies(c["alpha"])["beta"]["counts"], "haven reacts")
         writer.wait_commit(timeout=PATIENCE)
         c.machine(name).run("rm", "/mnt/filler", "/var/log/filler")
+        wait_synchronous(c)
+    wait_until_equal(c, "haven_rows.haven_rows")
+
+
+def test_service_returns_after_a_fault_that_all_nodes_share(start):
+    c = start()
+    with written(c):
+        c.machine("alpha").run("sh", "-c", "echo max_conections = 5 >>/etc/mysql/my.cnf")  # The nodes share this file.
+        for machine in c.machines():
+            machine.kill(machine.pids("mysqld"))
+        for node in c.running():
+            wait(c, lambda: node.machine.run("sh", "-c", "cat %s-data/*/mysql.log" % node.state_dir).stdout.count("unknown variable") >= 4,
+                 "four starts fail")
+        wait(c, lambda: c["alpha"].status()["health"] == "critical", "health is critical")
+        c.machine("alpha").run("sed", "-i", "/max_conections/d", "/etc/mysql/my.cnf")
         wait_synchronous(c)
     wait_until_equal(c, "haven_rows.haven_rows")
 

@@ -258,6 +258,20 @@ static void parse_option_line(struct option_parser *r, char *line)
                                     places[i], value);
 }
 
+bool maria_config_update_socket(const struct data_settings *s, struct maria_config *c)
+{
+        const char *slash = strrchr(c->expected_socket, '/');
+        char path[PATH_MAX] = "";
+
+        if (slash != NULL)
+                text_format(path, sizeof(path), "%.*s", (int)(slash - c->expected_socket),
+                            c->expected_socket);
+        if (access(path, W_OK | X_OK) == 0)
+                return text_copy(c->socket, sizeof(c->socket), c->expected_socket);
+        return text_format(path, sizeof(path), "%s/haven.sock", s->data) < sizeof(c->socket) &&
+               text_copy(c->socket, sizeof(c->socket), path);
+}
+
 /* Chooses the path of the server's Unix socket. If the option files describe this data directory, the socket
  * goes where local clients expect it. Otherwise this is a second server on the machine, and the socket goes
  * into its data directory. */
@@ -266,28 +280,22 @@ static int choose_socket_path(struct option_parser *r, char why[static DATA_TEXT
         static const char usual[] = "/run/mysqld/mysqld.sock";
         const char *known = r->socket[0] != '\0' ? r->socket : usual;
         const char *data = r->data[0] != '\0' ? r->data : "/var/lib/mysql";
-        char directory[DATA_PATH_SIZE], here[PATH_MAX], there[PATH_MAX];
+        char here[PATH_MAX], there[PATH_MAX];
 
-        text_copy(directory, sizeof(directory), known);
-        char *slash = strrchr(directory, '/');
-        if (slash != NULL)
-                *slash = '\0';
         /* The strings are compared first, because realpath() fails if a new replica does not have the
          * directory yet. */
         bool same = strcmp(data, r->s->data) == 0 ||
                     (realpath(data, there) != NULL && realpath(r->s->data, here) != NULL &&
                      strcmp(here, there) == 0);
-        if (same && slash != NULL && access(directory, W_OK | X_OK) == 0 &&
-            text_copy(r->config->socket, sizeof(r->config->socket), known))
-                return 0;
-        if (text_format(here, sizeof(here), "%s/haven.sock", r->s->data) >= sizeof(r->config->socket)) {
+        if (same && strlen(known) < sizeof(r->config->socket))
+                text_copy(r->config->expected_socket, sizeof(r->config->expected_socket), known);
+        if (!maria_config_update_socket(r->s, r->config)) {
                 text_format(
                         why, DATA_TEXT_SIZE,
                         "the path %s is too long to hold the server's socket; use a data directory whose path has at most %zu characters",
                         r->s->data, sizeof(r->config->socket) - sizeof("/haven.sock"));
                 return -ENAMETOOLONG;
         }
-        text_copy(r->config->socket, sizeof(r->config->socket), here);
         return 0;
 }
 

@@ -6,6 +6,7 @@
 struct maria_config {
         char file[DATA_PATH_SIZE]; /* Main option file; "" if there is none. */
         char socket[108];          /* Path of the server's Unix socket. */
+        char expected_socket[108]; /* Where local clients look for this server; "" for a second server. */
         /* Absolute path of the binary log, without the suffix such as ".000001". */
         char log_bin[DATA_PATH_SIZE];
         char log_index[DATA_PATH_SIZE];    /* Path of the binary log index. */
@@ -29,6 +30,9 @@ struct maria_config {
 /* Reads the option files with my_print_defaults. Returns 0, or a negative errno with a message in `why`. */
 int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
                       char why[static DATA_TEXT_SIZE]);
+/* Sets `socket` for the next start, which depends on a directory that systemd removes with the package's unit. Returns
+ * false, and keeps the old value, if the path is too long. */
+bool maria_config_update_socket(const struct data_settings *s, struct maria_config *c);
 
 /* Determines the version of the server program. Rejects the programs and data of another flavor.
  * Returns 0, or a negative errno with a message in `why`. */
