@@ -22,7 +22,7 @@ haven-apply - change the configuration or the key on all nodes, and collect a re
 # DESCRIPTION
 
 These commands can be run on any node. They do not use SSH, and they require root, because a configuration can run commands as root. The
-exit status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend is not running. Errors are printed on standard error.
+exit statuses are those of *haven*(8).
 
 # CHANGING THE CONFIGURATION
 
@@ -124,9 +124,8 @@ After such a change, the cluster also needs all nodes to complete one that you m
 
 # ROTATING THE KEY
 
-*haven rotate-key* takes all nodes through three steps: accepting a new cluster key, sending with the new key, and deleting the old key (see
-*keygen --rotate* in *haven*(8)). All nodes must be online, and none may have configuration changes that are not in effect. If the command
-is interrupted, the cluster keeps working; run the command again.
+*haven rotate-key* takes all nodes through the three steps of *keygen --rotate* in *haven*(8). All nodes must be online, and none may have
+configuration changes that are not in effect. If the command is interrupted, the cluster keeps working; run the command again.
 
 With *arbiter witness*, each call of *haven rotate-key* performs only one of the three steps. Copy the key file to the witness and restart
 the witness after each call. After the rotation, each server outside the cluster that receives mirrored files needs a new _mirror.conf_ from

@@ -7,7 +7,7 @@ haven-arbiters - quorum tiebreakers of a haven cluster
 # DESCRIPTION
 
 This page describes the *arbiter* section of *haven.conf*(5). _arbiters.md_ explains how to choose an arbiter. For *arbiter fence*, see
-*haven-fencing*(5).
+*haven-fencing*(5). If only the arbiter fails, the groups keep running, and *haven status* warns.
 
 # SECTIONS
 
@@ -31,8 +31,7 @@ A weak arbiter. If a partition splits the cluster into equal halves, each half t
 
 ## arbiter disk
 
-A strong arbiter on a shared disk, which is initialized once with *haven disk init*. The disk's vote is used only while a node is
-unreachable, so a failure of the disk alone does not affect the groups.
+A strong arbiter on a shared disk, which is initialized once with *haven disk init*.
 
 To obtain the vote, the leader writes to the disk and then reads from it. Both must finish within the lease minus 1.5 heartbeat intervals,
 which is 290 ms with the default timing. Otherwise the groups stop until the disk responds. Each later renewal may take up to 2.4 s with the
@@ -54,9 +53,8 @@ _haven-disk_, reads the disk once per heartbeat interval, so a slow disk blocks 
 
 ## arbiter witness
 
-A strong arbiter on a third machine; see *WITNESS* in *havend*(8). If only the witness fails, the groups keep running, and *haven status*
-warns that a further failure would stop them. A new cluster needs a majority of its nodes for the first start, so both of two nodes must be
-up.
+A strong arbiter on a third machine; see *WITNESS* in *havend*(8). A new cluster needs a majority of its nodes for the first start, so both
+of two nodes must be up.
 
 *address* = _LIST_
 	Addresses of the witness. All addresses must belong to the same witness machine; haven uses them as alternative network paths. At most 8

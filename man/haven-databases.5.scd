@@ -18,7 +18,7 @@ group shop-db {
 
 A *postgresql*, *mariadb* or *mysql* section in a group of *haven.conf*(5) runs a replicated database, and a *drbd* section a replicated
 disk. The node that runs the group is the primary, and the other nodes of the group are replicas. haven starts the servers, sets up
-replication, and resynchronizes a node that returns. When the primary fails, a replica takes over with all acknowledged writes.
+replication, and resynchronizes a node that returns.
 
 A group can contain one database, which starts before its other resources. Disable the server's systemd unit. A cluster with an even number
 of nodes needs an arbiter of the type witness, disk, etcd, fence or majority. With *accept-split*, the group runs without one, and a network
@@ -319,8 +319,8 @@ if there is one. The node is healthy again when 64 MB is free.
 
 ## Read replicas
 
-A group with *reads* and *lag* (*haven-groups*(5)) runs on a replica that is replicating within that lag, or else on the primary. If there
-is neither, it stays where it is. The lag is the time since the replica had last applied all changes that the primary had sent.
+A group with *reads* (*haven-groups*(5)) stays where it is if there is neither a primary nor a replica that is replicating within its *lag*.
+The lag is the time since the replica had last applied all changes that the primary had sent.
 
 ## Switchover and manual operation
 
@@ -692,33 +692,7 @@ UUID begins with 68617665-6e00 in *gtid_purged*, when data that an operator has 
 
 # EXAMPLES
 
-A PostgreSQL primary and replica, with a second virtual IP for clients that only read:
-
-```
-group shop-db {
-	nodes = {alpha, beta}
-	postgresql main { data = /var/lib/postgresql/15/main }
-	address 10.0.0.100/24 { }
-}
-
-group shop-read {
-	nodes = {alpha, beta}
-	reads = shop-db
-	lag = 10s
-	address 10.0.0.101/24 { }
-}
-```
-
-A file system on a disk that DRBD replicates:
-
-```
-group files {
-	nodes = {alpha, beta}
-	drbd files { disk = /dev/vg0/files }
-	filesystem /srv/files { device = /dev/drbd0 }
-	address 10.0.0.111/24 { }
-}
-```
+_databases.md_, _mariadb.md_, _mysql.md_ and _drbd.md_ have complete examples.
 
 # SEE ALSO
 

@@ -14,9 +14,8 @@ haven-ldirectord - standalone load balancer that reads ldirectord.cf files
 *havend*(8), but does not need a cluster. It sets up the kernel's table of virtual services (IPVS), runs health checks on the real servers,
 and takes failed servers out of service.
 
-Anything that calls ldirectord, such as a line in _haresources_ or an init script, can call *haven-ldirectord* instead. To switch from
-ldirectord, make _/etc/ha.d/resource.d/ldirectord_ a link to *haven-ldirectord*. _from-ldirectord.md_ describes how to do this without
-downtime, and how to replace the Heartbeat cluster manager as well.
+Anything that calls ldirectord, such as a line in _haresources_ or an init script, can call *haven-ldirectord* instead. _from-ldirectord.md_
+describes how to switch without downtime.
 
 *haven-ldirectord* looks for the configuration file at _/etc/ha.d/CONFIG_, _/etc/ha.d/conf/CONFIG_ and _CONFIG_, in that order. The default
 is _ldirectord.cf_. Every command, including *stop* and *status*, reads the file. A separate daemon runs for each configuration file, so one
@@ -24,19 +23,17 @@ file can be changed without affecting the others.
 
 # INTERACTION WITH HAVEND
 
-The cluster daemon *havend*(8) can also run a director from an ldirectord file; see the *ldirectord* setting in
-*haven-director*(5). If you call *haven-ldirectord* for a file that havend already uses, the commands behave as follows:
+*havend*(8) can also run a director from an ldirectord file; see the *ldirectord* setting in *haven-director*(5). If you call
+*haven-ldirectord* for a file that havend already uses, the commands behave as follows:
 
 - *status* reports the name of the director and whether it is active on this node.
-- *start* and *stop* never start or stop the load balancer that havend manages. They succeed only if the load balancer is already in the
-  requested state on this node: active for *start*, inactive for *stop*. Otherwise, the command fails and tells you which *haven* commands
-  to use instead.
+- *start* and *stop* change nothing. They succeed if the director is already in the requested state on this node, and otherwise name the
+  *haven* commands to use instead.
 - If havend is starting, *haven-ldirectord* waits for it. If havend is running but does not answer, *haven-ldirectord* refuses all commands.
 
-A *haven-ldirectord* daemon might start before havend, for example at boot. When havend starts to use the same ldirectord file, havend takes
-over the kernel's IPVS table. The *haven-ldirectord* daemon then exits within one *checkinterval*. However, if the haven resource group that
-contains the load balancer is stopped or can never run on this node, havend does not take over the table, and the *haven-ldirectord* daemon
-keeps running.
+A *haven-ldirectord* daemon might start before havend, for example at boot. When havend starts to use the same file, it takes over the IPVS
+table, and the daemon exits within one *checkinterval*. That does not happen if the director's group is stopped or can never run on this
+node.
 
 # OPTIONS
 
@@ -78,12 +75,12 @@ keeps running.
 
 1
 	The command failed: the configuration file does not exist, *reload* found no running daemon, the command is invalid, or the kernel has
-	no IPVS. The *status* command also exits with 1 if the PID file _/run/ldirectord.NAME.pid_ names a process that no longer exists.
-	*haven-ldirectord* asks a running havend whether it uses the same configuration file, and exits with 1 if havend does not answer.
+	no IPVS. The *status* command also exits with 1 if the PID file _/run/ldirectord.NAME.pid_ names a process that no longer exists. Every
+	command exits with 1 if a running havend does not answer.
 
 2
 	The configuration file is invalid. The command prints "Error [PID] reading file FILE at line N: ..." on standard error. The *stop*
-	command never exits with 2, because it works even with an invalid file.
+	command never exits with 2.
 
 3
 	The *status* command found that the daemon is not running.
@@ -94,34 +91,23 @@ The file is parsed as ldirectord parses it, including the quirks that existing f
 section, *#* starts a comment even inside quotes. *quiescent* defaults to *no*.
 
 _ldirectord-differences.md_ lists the differences from ldirectord. If one of these differences affects your file, *haven-ldirectord* prints
-a warning at startup. The main differences are:
-
-- Trailing blanks and Windows carriage returns at the end of a line are ignored. A byte-order mark is also ignored.
-- A file that is empty, damaged (contains NUL bytes), not a regular file or larger than 8 MiB is rejected, and the previous table stays in
-  effect.
-- The *receive* pattern is matched against only the first MiB of the server's response.
-- When a server fails, UDP clients and clients of persistent services move to another server. To achieve this, the daemon sets the sysctls
-  *net.ipv4.vs.expire_nodest_conn* and *expire_quiescent_template* to *1* (see *haven-director*(5)). The daemon also removes a failed server
-  from a UDP service even with *quiescent = yes*.
-- External checks run as an unprivileged user.
-- The *oracle* check only tests that a connection can be made, because a query would require Oracle's client library.
+a warning at startup.
 
 The following directives send notifications, run programs or control the daemon:
 
 *emailalert*, *emailalertfrom*, *emailalertfreq*, *emailalertstatus*, *smtp*
-	These directives configure email alerts. One message is sent to all recipients whenever a server is removed, quiesced or restored. While
-	a server stays down, the daemon sends a reminder every *emailalertfreq* seconds. The daemon tests whether a reminder is due once per
-	*checkinterval*. Messages are sent through the server named by *smtp*. If *smtp* is not set, _/usr/sbin/sendmail_ is used. If sendmail
-	is not installed, the mail server on _localhost_ is used. Messages are sent one at a time, in the order of the events.
+	One mail is sent to all recipients whenever a server is removed, quiesced or restored. While a server stays down, the daemon sends a
+	reminder every *emailalertfreq* seconds. The daemon tests whether a reminder is due once per *checkinterval*. Mail goes to the server
+	named by *smtp*, or else to _/usr/sbin/sendmail_, or else to the server on _localhost_. Messages are sent one at a time, in the order of
+	the events.
 
 *callback*
 	Program to run when the configuration file has changed. The program receives the path of the file as its argument. With *autoreload =
 	yes*, the program runs after the daemon has read the file again. The daemon does not wait for the *callback* program to finish.
 
 *execute*
-	Names another configuration file. A second *haven-ldirectord* daemon runs for the named file. Starting, reloading or stopping the first
-	daemon does the same to the second. The first daemon sets up its own virtual services before it starts the second daemon. The directive
-	can be given several times.
+	Names another configuration file, for which a second daemon starts once the first has set up its virtual services. Reloading or stopping
+	the first daemon does the same to the second. The directive can be given several times.
 
 *fallbackcommand*
 	Command to run when a virtual service goes down or comes up. Its arguments are an action, _ADDRESS:PORT_ and the protocol. The action
@@ -134,8 +120,7 @@ The following directives send notifications, run programs or control the daemon:
 *supervised*
 	Keeps the daemon in the foreground. The daemon then logs to standard output and writes no PID file.
 
-havend can also read ldirectord files (in a *director* section of *haven.conf*(5)), with two differences. First, havend looks up the host
-names in an ldirectord file only in _/etc/hosts_, not in DNS. Second, havend ignores the ldirectord directives *logfile*, *emailalert*,
+havend looks up the host names in an ldirectord file only in _/etc/hosts_, and ignores the directives *logfile*, *emailalert*,
 *monitorfile*, *callback*, *execute* and *supervised*. For logs and notifications, use the log of havend, *haven events* and an *alert*
 section in *haven.conf*(5) instead.
 

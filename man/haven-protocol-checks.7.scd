@@ -11,7 +11,7 @@ states and failure reasons of a check, and the settings that all checks accept, 
 value types _HOST_ and _REGEX_.
 
 The following settings have the same meaning in every check type that accepts them. The checker user (see *File access* in
-*haven-checks*(7)) must be able to read the files that they name.
+*haven-checks*(7)) must be able to read all files that a check names.
 
 - *address* and *port* identify the server.
 - *password* is stored in the configuration as plain text, so use an account without privileges.
@@ -222,7 +222,7 @@ password and the check has no *password* setting.
 	Default: the system's certificates.
 
 *certificate* = _PATH_
-	Client certificate file, for a server that requires one. The user that runs the checks must be able to read the file. Default: none.
+	Client certificate file, for a server that requires one. Default: none.
 
 *key* = _PATH_
 	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.

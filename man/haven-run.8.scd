@@ -18,21 +18,18 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 # COMMANDS
 
 *run* [*-w*|*--wait*] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _GROUP_ *--* _COMMAND_...
-	Runs _COMMAND_ only while the group is running on this node. With *--wait*, *haven run* first waits until the group has started on this
-	node. Only root can use *run*.
+	Runs _COMMAND_ only while the group is running on this node. With *--wait*, it first waits for that. Only root can use *run*.
 
 	*--user* runs _COMMAND_ as _USER_, with the groups of that user, and sets *HOME*, *USER* and *LOGNAME*. Do not use *runuser*(1) or
 	*su*(1) for this purpose: they kill their command 2 s after SIGTERM, regardless of *--grace*.
 
-	When you run *haven move* or *haven standby*, or stop havend, haven terminates _COMMAND_ before the group leaves the node. _COMMAND_ and
-	the processes that it started receive SIGTERM, and then SIGKILL after the *--grace* time (default: 10s). The group does not move until
-	these processes have exited, so _COMMAND_ cannot start on another node while it is still running on this node. If this node hangs or
-	loses contact with the cluster, the processes are killed before another node is allowed to start the group.
+	Before the group leaves the node by *haven move*, *haven standby* or a stop of havend, _COMMAND_ and the processes that it started
+	receive SIGTERM, and then SIGKILL after the *--grace* time (default: 10s). The group does not stop until they have exited. If this node
+	hangs or loses contact with the cluster, the processes are killed before another node is allowed to start the group.
 
-	A SIGTERM that is sent to *haven run* is passed on to _COMMAND_ and the processes that it started. _COMMAND_ might exit immediately on
-	SIGTERM, as a shell script does. The processes that it started can then still run until the *--grace* time ends. If _COMMAND_ exits
-	without a preceding SIGTERM, its remaining processes are killed immediately. If you start *haven run* with a signal ignored, such as
-	SIGHUP under *nohup*(1), that signal stays ignored. SIGTERM and SIGCHLD are exceptions to this rule.
+	A SIGTERM to *haven run* is passed on to all these processes. They get the *--grace* time even if _COMMAND_ exits at once, as a shell
+	script does. If _COMMAND_ exits without a preceding SIGTERM, its remaining processes are killed immediately. If you start *haven run*
+	with a signal ignored, such as SIGHUP under *nohup*(1), that signal stays ignored, except for SIGTERM and SIGCHLD.
 
 	_COMMAND_ runs in a cgroup that havend controls. The resource limits of the calling systemd unit, such as *MemoryMax=*, therefore do not
 	apply to _COMMAND_. Limits that processes inherit, such as *LimitAS=* and *Nice=*, do apply.
@@ -55,31 +52,27 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	starts the job on all nodes, use *-E 0* so that the nodes that skip the job do not report a failure.
 
 *lock* [*-w*|*--wait* _SECONDS_] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _NAME_ *--* _COMMAND_...
-	Acquires the cluster-wide exclusive lock _NAME_, runs _COMMAND_, and releases the lock when _COMMAND_ exits. You can use any lock name
-	without declaring it in the configuration. _NAME_ consists of up to 30 letters, digits, '.', '\_' and '-'. A free lock is granted to the
-	first program that requests it, on any node. If programs on several nodes are waiting, the nodes take turns to get the lock, in a fixed
-	order.
+	Acquires the cluster-wide exclusive lock _NAME_, runs _COMMAND_, and releases the lock when _COMMAND_ exits. _NAME_ needs no
+	declaration, and consists of up to 30 letters, digits, '.', '\_' and '-'. A free lock is granted to the first program that requests it,
+	on any node. If programs on several nodes are waiting, the nodes take turns to get the lock, in a fixed order.
 
 	If another program already holds the lock, *haven lock* exits without running _COMMAND_. With *--wait*, it waits for the lock for up to
 	the given time, which is a number of seconds or a duration such as _5m_ or _2h_. *--wait 0* is the same as no *--wait*. A nonzero time
 	of less than one second is rounded up to one second, because the cluster needs some time to grant even a free lock.
 
-	When the lock is revoked or this node leaves the cluster, _COMMAND_ and the processes that it started receive SIGTERM, and then SIGKILL
-	after the *--grace* time. If this node hangs or loses contact with the cluster, _COMMAND_ is killed before the lock is granted to
-	another program.
+	When the lock is revoked, or this node leaves the cluster, hangs or loses contact, _COMMAND_ is terminated as with *haven run*, before
+	the lock is granted to another program.
 
 	_COMMAND_ runs in a cgroup that havend controls, as with *haven run*, so havend can kill it even if the *haven lock* process is killed
 	or suspended. In a container without cgroups, only the *haven lock* or *haven run* process can kill _COMMAND_, and it prints a warning.
 
-	_COMMAND_ receives the environment variables *HAVEN_LOCK* (the lock name) and *HAVEN_TOKEN*. *HAVEN_TOKEN* is a fencing token: a number
-	that increases each time the lock is granted. If _COMMAND_ passes the token to the systems that it writes to, those systems should
-	reject any token lower than the highest token that they have seen. This blocks late writes from a former holder of the lock.
+	_COMMAND_ receives the environment variables *HAVEN_LOCK* (the lock name) and *HAVEN_TOKEN*, a fencing token that increases each time
+	the lock is granted; _applications.md_ shows its use.
 
 	*--user* and the exit statuses are the same as for *haven run*. If another program holds the lock, *haven lock* exits with status *125*,
 	or with the _NUMBER_ of *--conflict-exit-code*.
 
-	*haven lock* is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5). *haven status* lists
-	the current locks, and *haven events* shows their previous holders.
+	*haven lock* is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5).
 
 # EXAMPLES
 

@@ -6,8 +6,8 @@ haven-scripts - using haven's commands from scripts and configuration management
 
 # DESCRIPTION
 
-The commands of *haven*(8) can print their result as JSON, report whether they have changed anything, and wait for their effect. For
-waiting, see the command *haven wait*, and the option *--wait* of the commands *stop*, *start*, *standby* and *online* in *haven*(8).
+The commands of *haven*(8) can print their result as JSON, report whether they have changed anything, and wait for their effect (*haven
+wait*, and the option *--wait*).
 
 # JSON RESULTS
 
@@ -29,23 +29,21 @@ of output is a JSON object with these members:
 	wording may change.
 
 *error*, *code*
-	Present only after a failure. *error* describes the reason, and *code* is an identifier for that reason. The identifier is one of
-	havend's error codes (see *haven-socket*(7)), *usage* (exit status 2), or *no-daemon* (exit status 3).
+	Present only after a failure. *error* describes the reason, and *code* is one of havend's error codes (see *haven-socket*(7)), *usage*
+	(exit status 2), or *no-daemon* (exit status 3).
 
 *finished*
-	True if the requested state has been reached. Present for the commands *haven stop*, *haven start*, *haven standby* and *haven online*.
+	True if the requested state has been reached. Present for *stop*, *start*, *standby* and *online*.
 
-Some commands add members to this object. The command *haven active* adds the members *active* and *node*. The command *haven version* adds
-the member *haven* and, if havend is running, the member *havend*; each is an object with the members *version* and *revision*. The command
-*haven token* adds the member *token*. Before *haven invite* waits for the new node to join, it prints an additional line with the members
-*address* and *token*.
+*haven active* adds the members *active* and *node*, and *haven token* adds *token*. *haven version* adds *haven* and, if havend is running,
+*havend*; each is an object with the members *version* and *revision*. Before *haven invite* waits for the new node to join, it prints an
+additional line with the members *address* and *token*.
 
-With *haven run* and *haven lock*, put *--json* before _COMMAND_, the program that haven is to run. The standard output of _COMMAND_ then
-goes to standard error, so that standard output contains only the JSON object. The additional member *exit_status* is the exit status of
-_COMMAND_, or null if haven has not tried to start it. The member *changed* is true unless *exit_status* is null. The member *code* has the
-value *command-failed* if _COMMAND_ has failed, and *terminated* if the group left the node or the lock was lost while _COMMAND_ ran. *code*
-is *conflict* if the group runs on another node, or if another node or program holds the lock. *code* is *not-run* if anything else has
-prevented _COMMAND_ from starting.
+With *haven run* and *haven lock*, put *--json* before _COMMAND_, whose standard output then goes to standard error. The additional member
+*exit_status* is the exit status of _COMMAND_, or null if haven has not tried to start it. The member *changed* is true unless *exit_status*
+is null. The member *code* has the value *command-failed* if _COMMAND_ has failed, and *terminated* if the group left the node or the lock
+was lost while _COMMAND_ ran. *code* is *conflict* if the group runs on another node, or if another node or program holds the lock. *code*
+is *not-run* if anything else has prevented _COMMAND_ from starting.
 
 # OTHER FORMATS
 
@@ -64,7 +62,7 @@ The following commands print the JSON that their manual pages describe, and repo
 
 *mirror*
 	*haven mirror* prints one object per line, each with the member *changed*. That member is true in the line for a file that was restored,
-	discarded or repaired, and in a summary line that counts a repair. The command has changed something if *changed* is true in any line.
+	discarded or repaired, and in a summary line that counts a repair.
 
 # REPEATING A COMMAND
 

@@ -224,10 +224,9 @@ at most 63 bytes.
 	the node. An event records who gave the confirmation.
 
 	Without a quorum, the command waits 5 s for a leader, and then records the confirmation on this node only, until the node is heard or
-	havend restarts. When all missing nodes are confirmed, the remaining nodes become the only voters, and start the groups. Databases and
-	mirrors then need *--accept-loss*. A missing node gets its vote back when it returns; *start it only when it can reach a remaining
-	node*. The quorum cannot be forced on a node without a cluster state, against an arbiter whose vote would complete the quorum, or beside
-	a node of an earlier release.
+	havend restarts. When all missing nodes are confirmed, the remaining nodes become the only voters, and start the groups. *Start a
+	missing node only when it can reach a remaining node*; see _operations.md_. The quorum cannot be forced on a node without a cluster
+	state, against an arbiter whose vote would complete the quorum, or beside a node of an earlier release.
 
 *drain* _SERVER_
 	Stops the directors of all nodes from sending new connections to a real server, which is an address with or without a port. Existing
@@ -259,7 +258,7 @@ at most 63 bytes.
 
 *reload* [*--confirm* _DURATION_]
 	Reloads the configuration and the key file. Nothing changes if the file has an error, or a change that is impossible while the cluster
-	runs. Changes to the *heartbeat* and *dead* settings take effect once all nodes have reloaded.
+	runs.
 
 	If a resource is changed, added, removed or reordered, haven restarts the resources after it in the group, so add a new resource at the
 	end. An unchanged virtual IP stays up, and a changed one does not restart databases, mirrors or load balancers. A change of a timeout,
@@ -338,12 +337,9 @@ have no heartbeat link in common.
 	Converts the keepalived configuration of each node, whose host name is _NODE_, and writes a _haven.conf_ to standard output or to the
 	new file _NEW_. A file can have at most 2048 VRRP instances. See _from-keepalived.md_.
 
-	A report on standard error lists, by file and line, what behaves differently, what was omitted, and what you must add. Passwords are not
-	imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's interfaces. *haven check*
-	shows any address that is still missing. Differences that concern every cluster are in the migration guides, not in the report.
-
-	The exit status is 1 if a file could not be read, or if the result, which is written nevertheless, is incomplete or less safe: a
-	resource, a virtual IP or a mandatory constraint was not converted, or fencing or quorum is weaker.
+	A report on standard error lists, by file and line, what behaves differently, what was omitted, and what you must add; _migrating.md_
+	explains its sections. Differences that concern every cluster are in the migration guides instead. The exit status is 1 if a file could
+	not be read, or if the result, which is written nevertheless, is incomplete or less safe.
 
 *import* *heartbeat* [_DIR_] [*-o*|*--output* _NEW_]
 	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) from Linux-HA Heartbeat. The output and the exit status are as for

@@ -196,6 +196,9 @@ capability fail.
 |  CAP_SYS_ADMIN
 :  -
 :  *filesystem*, *nfs* and *mirror* resources
+|  CAP_DAC_OVERRIDE
+:  -
+:  Files that do not belong to root, such as the control socket of a routing daemon; mount that socket's directory too
 
 ## Optional capabilities and limits
 
@@ -286,33 +289,7 @@ _/run/haven/restart-times_
 	The measured start and stop times of slow groups, from which automatic tuning derives the failure timeout. The file preserves these
 	times across *haven restart*.
 
-_/run/haven/web.logins_
-	The login sessions of the dashboard (see *haven-web*(5)). Only root can read this file.
-
-_/etc/haven/witness.conf_, _/run/haven/witness.sock_, _/var/lib/haven-witness_
-	The configuration, control socket and state directory of *havend --witness*.
-
-_/run/haven/checks_, and files whose names begin with _/run/haven/director._
-	The latest check results, and each director's virtual services and drained servers, for a restarted haven-core.
-
-_/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
-	The lock files of the processes that access the shared disk, and the record that this machine has read a poison pill and is about to
-	reset itself.
-
-_/var/lib/haven/detached_, _/run/haven/detached_
-	They tell the next havend about the resources that *haven detach* has left running.
-
-_/var/lib/haven/boot_, _/var/lib/haven/cluster_
-	The number of starts of havend, the node's votes, and its copy of the cluster state.
-
-_/var/lib/haven/last.conf_
-	The last configuration that was in effect. havend starts with it if the configuration file is invalid.
-
-_/var/lib/haven/watch_
-	The current failures of monitored services, and the alerts that have not been delivered yet.
-
-_/var/lib/haven/events.log_
-	The event log, with one JSON object per line. _events.log.old_ holds older events. Use *haven events* to read them.
+_ports-and-files.md_ lists the other files.
 
 # SEE ALSO
 
