@@ -49,7 +49,7 @@ _haven-disk_, reads the disk once per heartbeat interval, so a slow disk blocks 
 
 *link* = yes|no
 	Whether the disk also serves as a heartbeat link. With *yes*, the nodes stay in contact through the disk even when all networks between
-	them fail. Default: yes.
+	them fail. This setting cannot be changed while the cluster runs. Default: yes.
 
 ## arbiter witness
 
@@ -65,9 +65,8 @@ of two nodes must be up.
 
 ## arbiter etcd
 
-A strong arbiter whose vote is a key in an external etcd cluster (3.4 or later), updated by compare-and-swap. The unprivileged process
-_haven-etcd_ communicates with etcd. While a node is down, the leader keeps the vote by rewriting the key. Each write uses storage, so after
-600 writes in a row, the leader moves the vote to a second key that it only has to read. That key's name ends in _!_.
+A strong arbiter whose vote is a key in an external etcd cluster (3.4 or later), updated by compare-and-swap. To save storage, a leader that
+has renewed the vote 600 times in a row moves it to a second key, whose name ends in _!_, and then only reads it.
 
 If the key is deleted, or a node reads an older value than before, as after a restore, etcd cannot vote until the leader has recreated the
 key. That requires more than half of the nodes. etcd's users and roles are not supported. A full etcd cannot grant a new vote, so enable

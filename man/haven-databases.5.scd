@@ -279,9 +279,8 @@ not reach back far enough. The primary must therefore keep its logs for longer t
 
 ## Strict mode
 
-By default, the primary continues to commit when its last synchronous replica fails. With *synchronous-strict = yes*, commits wait until a
-replica has become synchronous and has confirmed them; a replica that is configured as asynchronous does not count. Reads continue, and
-*haven health* reports *writes-suspended*.
+With *synchronous-strict = yes*, commits wait until a replica has become synchronous and has confirmed them; a replica that is configured as
+asynchronous does not count. Reads continue, and *haven health* reports *writes-suspended*.
 
 Commits also wait at the first start and after each move, until the new primary has a synchronous replica. A group therefore needs three
 nodes to accept writes while one is down.
@@ -692,7 +691,33 @@ UUID begins with 68617665-6e00 in *gtid_purged*, when data that an operator has 
 
 # EXAMPLES
 
-_databases.md_, _mariadb.md_, _mysql.md_ and _drbd.md_ have complete examples.
+A PostgreSQL primary and replica, with a second virtual IP for clients that only read:
+
+```
+group shop-db {
+	nodes = {alpha, beta}
+	postgresql main { data = /var/lib/postgresql/15/main }
+	address 10.0.0.100/24 { }
+}
+
+group shop-read {
+	nodes = {alpha, beta}
+	reads = shop-db
+	lag = 10s
+	address 10.0.0.101/24 { }
+}
+```
+
+A file system on a disk that DRBD replicates:
+
+```
+group files {
+	nodes = {alpha, beta}
+	drbd files { disk = /dev/vg0/files }
+	filesystem /srv/files { device = /dev/drbd0 }
+	address 10.0.0.111/24 { }
+}
+```
 
 # SEE ALSO
 

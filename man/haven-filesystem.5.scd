@@ -138,8 +138,7 @@ clients.
 # FENCING AND SPLIT BRAIN PROTECTION
 
 A group with a file system on a shared disk always has *exclusive = data*, and cannot use *accept-split*. With an even number of nodes, it
-requires fence devices or a strong arbiter. A watchdog or a fence device confirms that an unresponsive node is off (see *haven-fencing*(5)).
-Without either, an operator must verify that, and run *haven confirm-off*.
+requires fence devices or a strong arbiter. *haven-groups*(5) says when such a group can fail over.
 
 ## SCSI reservations
 

@@ -57,8 +57,7 @@ and stop in reverse order.
 
 *freeze-timeout* = _TIME_
 	How long a node that has lost the cluster, or the carrier of a virtual IP's interface, keeps the group frozen before it stops the group;
-	see _disturbances.md_. With 0s, the group is stopped at once. A group is always stopped instead of frozen if it has no virtual IP, has
-	*exclusive = data*, or contains scripts, OCF agents or file systems. Range: 0s to 1h. Default: 45s.
+	with 0s, the group is stopped at once. _disturbances.md_ says which groups can be frozen. Range: 0s to 1h. Default: 45s.
 
 *keep-connections* = _TIME_
 	How long established TCP connections continue on the former node after a switchover, a failback or *haven standby*. New connections go

@@ -75,8 +75,7 @@ the resource then stops and starts with it.
 *haven detach*
 
 Stops havend on this node and leaves the node's groups running. The node is then _detached_. When you start havend again, it adopts the
-resources without restarting them, and haven manages the groups again. To upgrade haven, prefer *haven restart*, which keeps failover
-available.
+resources without restarting them. To upgrade haven, prefer *haven restart*, which keeps failover available.
 
 While a node is detached:
 

@@ -6,9 +6,8 @@ haven-protocol-checks - haven health checks for FTP, mail, LDAP, database, SIP a
 
 # DESCRIPTION
 
-The health checks on this page test a server by using its application protocol. *haven-checks*(7) describes the other check types, the
-states and failure reasons of a check, and the settings that all checks accept, such as *interval* and *timeout*. That page also defines the
-value types _HOST_ and _REGEX_.
+These checks test a server with its application protocol. *haven-checks*(7) describes the states, the failure reasons, the types _HOST_ and
+_REGEX_, and the settings that all checks accept.
 
 The following settings have the same meaning in every check type that accepts them. The checker user (see *File access* in
 *haven-checks*(7)) must be able to read all files that a check names.
@@ -26,8 +25,8 @@ The following settings have the same meaning in every check type that accepts th
 
 ## check ftp
 
-Logs in to an FTP server. If the *path* setting names a file, the check downloads that file in passive mode; otherwise the check opens no
-data connection. If you cannot log in to the server, check only its greeting: use *check tcp* with port = 21 and expect = "^220".
+Logs in to an FTP server. The check opens a data connection, in passive mode, only to download *path*. If you cannot log in to the server,
+check only its greeting: use *check tcp* with port = 21 and expect = "^220".
 
 *address* = _HOST_
 	Required.
@@ -330,8 +329,8 @@ and 2 s, and then every 4 s. The check ignores responses that do not belong to i
 
 Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every
 4 s. This node's address must be configured as a client on the RADIUS server. The request is signed (Message-Authenticator), and the
-response must be signed too. If the server responds, but none of its responses has a correct signature, the probe fails with the reason
-*bad-answer*. If the *secret* setting is wrong, most servers do not respond at all, and the probe fails with the reason *silent*.
+response must be signed too. Responses with a wrong signature fail the probe with the reason *bad-answer*. If the *secret* setting is wrong,
+most servers do not respond at all, and the probe fails with the reason *silent*.
 
 *address* = _HOST_
 	Required.

@@ -34,12 +34,7 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 
 *health* [*--json*] [*--timeout* _DURATION_]
 	Prints a summary line and the problems of the whole cluster, as _problems.md_ describes. The command can be used as a Nagios plugin. Its
-	exit status is:
-
-	- *0* (OK): there is no problem, and all readiness checks have passed.
-	- *1* (WARNING): there is a warning, or redundancy is lost.
-	- *2* (CRITICAL): a service is down.
-	- *3* (UNKNOWN): there are only unconfirmed problems, or the list cannot be obtained.
+	exit status is *0* (OK), *1* (WARNING, which includes lost redundancy), *2* (CRITICAL: a service is down) or *3* (UNKNOWN).
 
 	The command waits up to _DURATION_ (default: 8s) to see whether a new problem lasts.
 
@@ -300,8 +295,8 @@ at most 63 bytes.
 ## Nodes, addresses and keys
 
 _operations.md_ describes how to add and remove nodes, change their addresses, and rotate the key. A new list of nodes takes effect for the
-quorum when all nodes in it are online and have the same configuration; *haven events* shows this. A reload is refused if the nodes would
-have no heartbeat link in common.
+quorum when all nodes in it are online and have the same configuration; *haven events* shows this. A reload can change the heartbeat links
+of a node only if at least one working link stays unchanged.
 
 # VALIDATING AND IMPORTING A CONFIGURATION
 
@@ -354,12 +349,10 @@ have no heartbeat link in common.
 
 *import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [_ha.cf_] [*-o*|*--output* _NEW_]
 	Converts Pacemaker resources, groups, clones, constraints and fence devices, with at most 2048 top-level resources. _FILE_ is a
-	_cib.xml_, the output of *crm configure show*, or a script of *crm configure* commands. Node addresses are read from _corosync.conf_,
-	disks and options from DRBD's _NAME.res_ and _global_common.conf_, and SBD devices from _sbd_, by default from this machine's files. If
-	Pacemaker runs on Heartbeat, also name _ha.cf_, which contains the ping targets.
+	_cib.xml_, the output of *crm configure show*, or a script of *crm configure* commands. _corosync.conf_, DRBD's files and _sbd_ default
+	to those of this machine.
 
-	Passwords of fence agents are written only with *-o*, to a file with mode 600. The report lists everything that was not converted. See
-	_from-pacemaker.md_.
+	Passwords of fence agents are written only with *-o*, to a file with mode 600. See _from-pacemaker.md_.
 
 # SETTING UP NODES
 

@@ -14,8 +14,7 @@ The configuration file is the same on every node. It defines the cluster, its no
 terms, and _settings.md_ is an index of all settings.
 
 If the file contains any error, *haven reload* changes nothing. *havend*(8) then starts with the last configuration that was in effect, or
-refuses to start if there is none. *haven check* reports up to 100 errors, each with its file and line. *haven check --print* prints the
-full configuration, including all defaults.
+refuses to start if there is none. *haven check* reports up to 100 errors, each with its file and line.
 
 A node sends no heartbeats while it applies a reload, which takes about 100 ms with 1000 load-balanced services of ten real servers each.
 *haven check* warns if the pause is long compared with the failure timeout.
@@ -382,9 +381,8 @@ address.
 	Routing daemon that announces the virtual IP by BGP. The address must be a /32 or /128, and is added to the loopback interface, so
 	*device*, *verify*, *broadcast*, *announce-interval*, *route* and *table* do not apply. Default: no.
 
-	You configure the daemon as in _bgp.md_. haven marks the address with a metric that is lower after each move, which the daemon must
-	export as the MED. For BIRD, the mark is a route in the main table with protocol 94 and the address as its source. For FRR, it is the
-	metric of the address itself, and 1000001 means that the address must not be announced.
+	haven marks the address with a metric that is lower after each move, which the daemon must export as the MED. _bgp.md_ has the
+	configurations that recognize the mark, which for BIRD is a route in the main table.
 
 	A node is eligible for the group only while its daemon has an established session for the address family. If the daemon cannot be
 	queried, or does not export the route within 5 seconds, the node runs the group only if no other node can.
@@ -452,10 +450,10 @@ and until then no other node starts that unit or the resources after it.
 	Timeout for stopping. Range: 10ms to 1h. Default: 60s.
 
 *optional* = *yes*|*no*
-	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+	As for *address*. Default: no.
 
 *stopped* = *yes*|*no*
-	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+	As for *address*. Default: no.
 
 ## process
 
@@ -497,10 +495,10 @@ A *process* _NAME_ section in a group manages a program that stays in the foregr
 	Time from the stop signal until haven kills the program. Range: 10ms to 1h. Default: 60s.
 
 *optional* = *yes*|*no*
-	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+	As for *address*. Default: no.
 
 *stopped* = *yes*|*no*
-	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+	As for *address*. Default: no.
 
 ## script
 
@@ -530,10 +528,10 @@ A *script* _NAME_ section in a group names a program that haven calls to start a
 	Timeout for stopping. Range: 10ms to 1h. Default: 60s.
 
 *optional* = *yes*|*no*
-	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+	As for *address*. Default: no.
 
 *stopped* = *yes*|*no*
-	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+	As for *address*. Default: no.
 
 # LIMITS
 

@@ -38,7 +38,7 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 |  haven-bgp
 :  Queries BIRD or FRR
 |  haven-agent, haven-crm
-:  Read the metadata of an OCF agent; emulate Pacemaker's tools for agents
+:  Read an OCF agent's metadata, and ask a promotable resource about its replication; emulate Pacemaker's tools for agents
 |  haven-inspect
 :  Tests the configuration of services, and compares the node with the others
 |  haven-cloud
