@@ -49,6 +49,15 @@ def test_a_broken_link_fails_the_build(tree, path, text, errors):
     assert result.returncode == 1 and all(error in result.stderr for error in errors), result.stderr
 
 
+def test_a_numbered_list_keeps_its_numbers(tree):
+    with open(tree / "docs/guide.md", "a", encoding="utf-8") as file:
+        file.write("\n6. Six.\n\n   A second paragraph.\n7. Seven:\n   - a detail\n8. Eight.\n")
+    assert make_site(tree, tree / "site").returncode == 0
+    page = (tree / "site/guide.html").read_text(encoding="utf-8")
+    items = re.search(r'(?s)<ol start="6">(.*?)</ol>', page)[1]
+    assert re.findall(r"<li>\s*(?:<p>)?([\w ]+)", items) == ["Six", "Seven", "a detail", "Eight"]
+
+
 def test_a_directory_with_other_files_is_not_overwritten(tree):
     assert make_site(tree, tree / "man").returncode == 1
     assert (tree / "man/haven.8.scd").exists()
