@@ -1,5 +1,5 @@
 /* The startup and main loop of haven-mirror, which replicates one directory. Commands come from haven-core
- * (ipc.h), or on a receiver from a parent haven-mirror process (receiver/receiver.h). reconcile.c runs the
+ * (ipc.h), or on a receiver from a parent haven-mirror process (receiver.c). reconcile.c runs the
  * primary role on the node that has the group, and the replica role elsewhere. */
 #include "resource/mirror/main_internal.h"
 
@@ -12,7 +12,6 @@
 #include "resource/mirror/net/keys.h"
 #include "resource/mirror/net/lag_server.h"
 #include "resource/mirror/net/listener.h"
-#include "resource/mirror/receiver/receiver.h"
 #include "resource/mirror/replica/change_hook.h"
 #include "resource/mirror/request/request.h"
 #include "resource/mirror/snapshot/snapshot.h"

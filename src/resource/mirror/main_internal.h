@@ -53,3 +53,5 @@ bool mirror_is_in_desired_role(void);
 /* Sends the status to haven-core without blocking, and to the local server that answers queries about the
  * replication lag. A failed send is ignored. */
 void mirror_send_status(void);
+/* The main function of haven-mirror on a replica outside the cluster. Returns the exit status. */
+int receiver_main(int argc, char **argv);

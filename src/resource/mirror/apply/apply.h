@@ -94,7 +94,7 @@ struct applier {
         struct deletion_tracker *deletions; /* may be NULL */
         struct id_map *id_map; /* maps the primary's user and group IDs to local ones; may be NULL */
         /* during the repair of a damaged file, the status that the file must still have to be replaced
-         * (integrity/exchange_guard.h); otherwise NULL */
+         * (install.c); otherwise NULL */
         const struct stat *expected;
 
         uint64_t timeline;     /* the primary's timeline */

@@ -85,7 +85,7 @@ void small_files_add(struct small_files *s, const struct queued_change *w)
         struct small_file f = {.version = w->stamp.version};
 
         /* Skip hard-linked files, because their names must share one file. Also skip all files if the file
-         * system does not order its writes (fs/write_order.h), because one sync for the whole batch is then
+         * system does not order its writes (fs/tree.h), because one sync for the whole batch is then
          * cheaper than one per file. */
         if (s->applier->tree->has_ordered_writes && w->item.type == ITEM_FILE && !w->item.hard_link_id &&
             s->count < SMALL_FILES_MAX && (s->count == 0 || s->file[s->count - 1].version < f.version))

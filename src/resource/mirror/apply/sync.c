@@ -1,7 +1,7 @@
 /* Ensures that a replica's data is on disk before a file becomes visible (mirror rule M12) and before a
  * position is reported (mirror rule M17).
  *
- * If the file system orders its writes (fs/write_order.h), it suffices to flush each new file's data. That
+ * If the file system orders its writes (fs/tree.h), it suffices to flush each new file's data. That
  * avoids waiting for the journal, which other writers share. Elsewhere the whole file system is normally
  * synced before a batch's new files become visible. That sync also makes the earlier batches durable, and so
  * advances the position.

@@ -3,8 +3,8 @@
 
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
-#include "resource/mirror/fs/dir_listing.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/fs/tree.h"
 #include "resource/mirror/scan/content.h"
 
 #include <errno.h>

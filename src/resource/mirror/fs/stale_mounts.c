@@ -2,10 +2,11 @@
  * become the primary. */
 #include "resource/mirror/fs/stale_mounts.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
-#include "resource/mirror/fs/unit_paths.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
 
@@ -13,10 +14,207 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+
+/* --- Restoring the write access that a systemd unit declares --- */
+
+#define UNIT_NAME_SIZE 256
+
+struct unit_paths {
+        char unit[UNIT_NAME_SIZE];
+        bool declared; /* ReadWritePaths= or BindPaths= names something in the mirrored directory */
+        /* a path that the systemd unit declares writable but that is still read-only for the process, or
+         * "" */
+        char read_only[PATH_MAX];
+};
+
+#define PROPERTY_SIZE 8192
+
+struct service {
+        int pid;
+        const char *tree;
+        struct unit_paths *result;
+};
+
+static const char *path_in_process_root(int pid, const char *path, char ret_path[static PATH_MAX])
+{
+        text_format(ret_path, PATH_MAX, "/proc/%d/root%s", pid, path);
+        return ret_path;
+}
+
+/* Returns true if `path` is on a read-only mount in the mount namespace of the process `pid`. */
+static bool is_read_only_for(int pid, const char *path)
+{
+        char seen[PATH_MAX];
+        struct statvfs fs;
+
+        return statvfs(path_in_process_root(pid, path, seen), &fs) == 0 && fs.f_flag & ST_RDONLY;
+}
+
+static bool find_systemd_unit_of_process(int pid, char unit[static UNIT_NAME_SIZE])
+{
+        static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
+        char path[64], text[4096];
+
+        text_format(path, sizeof(path), "/proc/%d/cgroup", pid);
+        ssize_t n = file_read(path, text, sizeof(text) - 1);
+        text[n > 0 ? n : 0] = '\0';
+        const char *end = strstr(text, ".service"), *start = end;
+        while (start && start > text && strchr(allowed, start[-1]))
+                start--;
+        if (start != end)
+                text_format(unit, UNIT_NAME_SIZE, "%.*s.service", (int)(end - start), start);
+        return start != end;
+}
+
+/* Runs a systemctl command. Returns false if the command fails or its output is too long. */
+static bool run_systemctl(char *const *argv, char ret_output[static PROPERTY_SIZE])
+{
+        struct child_run run = {.argv = argv,
+                                .search_path = true,
+                                .env = environ,
+                                .limit = SPAN_FOREVER,
+                                .foreground = true,
+                                .errors = true,
+                                .output = ret_output,
+                                .size = PROPERTY_SIZE};
+
+        ret_output[0] = '\0';
+        int error = child_run(&run);
+
+        if (run.used > 0 && ret_output[run.used - 1] == '\n')
+                ret_output[run.used - 1] = '\0';
+        return !error && run.status == 0 && run.used < PROPERTY_SIZE - 1;
+}
+
+/* Reads a property of the systemd unit. Returns false on failure, or if the value contains quoting and so
+ * cannot be split at spaces. */
+static bool read_systemd_unit_property(const struct service *s, const char *name,
+                                       char ret_value[static PROPERTY_SIZE])
+{
+        char *argv[] = {"systemctl", "show", "--value", "-p", (char *)name, "--", s->result->unit, NULL};
+
+        return run_systemctl(argv, ret_value) && !strpbrk(ret_value, "\"\\");
+}
+
+static bool is_same_path(const char *a, const char *b)
+{
+        struct stat x, y;
+
+        return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* Returns true if the process is in the mount namespace of its systemd unit's main process. `systemctl bind`
+ * affects only that namespace. */
+static bool shares_main_process_namespace(const struct service *s)
+{
+        char pid[PROPERTY_SIZE], own[64], of_main[64];
+
+        if (!read_systemd_unit_property(s, "MainPID", pid))
+                return false;
+        text_format(own, sizeof(own), "/proc/%d/ns/mnt", s->pid);
+        text_format(of_main, sizeof(of_main), "/proc/%.16s/ns/mnt", pid);
+        return is_same_path(own, of_main);
+}
+
+static bool is_declared_read_only(const struct service *s, const char *target)
+{
+        char paths[PROPERTY_SIZE], seen[PATH_MAX], other[PATH_MAX], *rest;
+
+        if (!read_systemd_unit_property(s, "ReadOnlyPaths", paths))
+                return true;
+        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
+                if (is_same_path(path_in_process_root(s->pid, target, seen),
+                                 path_in_process_root(s->pid, path + strspn(path, "-+"), other)))
+                        return true;
+        return false;
+}
+
+/* Returns true if binding `source` to `target` would lift a restriction of the service, or if that is
+ * unknown. The new mount would hide any mounts below `target`. It would also have the flags of `source`, and
+ * so could lose noexec. */
+static bool would_lift_restriction(const struct service *s, const char *source, const char *target)
+{
+        struct statvfs own, seen;
+        struct mount_table t;
+        char path[PATH_MAX];
+        bool below = false;
+
+        if (statvfs(source, &own) == -1 || statvfs(path_in_process_root(s->pid, target, path), &seen) == -1 ||
+            seen.f_flag & ~own.f_flag & ST_NOEXEC)
+                return true;
+        text_format(path, sizeof(path), "/proc/%d/mountinfo", s->pid);
+        if (mount_table_read(path, &t) < 0)
+                return true;
+        for (size_t i = 0; i < t.count; i++)
+                below |= mount_path_is_within(t.entry[i].point, target) &&
+                         strcmp(t.entry[i].point, target) != 0;
+        mount_table_free(&t);
+        return below;
+}
+
+static void rebind_path(const struct service *s, const char *source, const char *target)
+{
+        char *argv[] = {"systemctl", "bind", "--", s->result->unit, (char *)source, (char *)target, NULL};
+        char output[PROPERTY_SIZE];
+
+        if (is_read_only_for(getpid(), source) || would_lift_restriction(s, source, target) ||
+            !shares_main_process_namespace(s))
+                return;
+        if (run_systemctl(argv, output) && !is_read_only_for(s->pid, target))
+                log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
+}
+
+/* Restores write access to one path from the service's ReadWritePaths= or BindPaths=. `target` is where the
+ * service sees `path`, or NULL if that is the same path. */
+static void restore_path_write_access(const struct service *s, const char *path, const char *target)
+{
+        char source[PATH_MAX], seen[PATH_MAX];
+
+        if (!realpath(path + strspn(path, "-+"), source) || !mount_path_is_within(source, s->tree))
+                return;
+        target = target ? target : source;
+        if (!is_same_path(source, path_in_process_root(s->pid, target, seen)))
+                return;
+        s->result->declared = true;
+        if (!is_read_only_for(s->pid, target) || is_declared_read_only(s, target))
+                return;
+        rebind_path(s, source, target);
+        if (is_read_only_for(s->pid, target))
+                text_copy(s->result->read_only, sizeof(s->result->read_only), target);
+}
+
+/* Finds the paths in the mirrored directory that the systemd unit of process `pid` declares as writable, and
+ * asks systemd to mount those again that are read-only for the process. `tree` is the real path of the
+ * mirrored directory. */
+static void restore_unit_write_access(int pid, const char *tree, struct unit_paths *ret)
+{
+        const struct service s = {.pid = pid, .tree = tree, .result = ret};
+        char paths[PROPERTY_SIZE], *rest;
+
+        *ret = (struct unit_paths){0};
+        if (!find_systemd_unit_of_process(pid, ret->unit) ||
+            !read_systemd_unit_property(&s, "ReadWritePaths", paths))
+                return;
+        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
+                restore_path_write_access(&s, path, NULL);
+        if (!read_systemd_unit_property(&s, "BindPaths", paths))
+                return;
+        for (char *mount = strtok_r(paths, " ", &rest); mount; mount = strtok_r(NULL, " ", &rest)) {
+                const char *source = strsep(&mount, ":"), *target = strsep(&mount, ":");
+                if (target && target[0] == '/')
+                        restore_path_write_access(&s, source, target);
+        }
+}
+
+/* --- Searching the processes --- */
 
 #define PROBLEM_CODE       "mirror-program-read-only"
 #define SEARCH_INTERVAL_MS 5000
@@ -85,8 +283,8 @@ static bool has_stale_read_only_mount(struct process_search *s, int pid, bool el
                 const struct mount_entry *e = &t.entry[i];
                 if (e->device == s->device && text_list_contains(e->options, "ro") &&
                     text_list_contains(e->options, "nodiratime") != s->nodiratime &&
-                    !(elsewhere && strcmp(e->point, s->path) == 0) &&
-                    unit_paths_is_read_only(pid, e->point) && is_in_tree(s, pid, e->point))
+                    !(elsewhere && strcmp(e->point, s->path) == 0) && is_read_only_for(pid, e->point) &&
+                    is_in_tree(s, pid, e->point))
                         text_format(s->cause, sizeof(s->cause),
                                     "still has a read-only mount of the directory at %s", e->point);
         }
@@ -102,10 +300,10 @@ static bool is_read_only_after_repair(struct process_search *s, int pid)
 {
         struct unit_paths paths;
 
-        if (!has_stale_read_only_mount(s, pid, false) && !unit_paths_is_read_only(pid, s->path))
+        if (!has_stale_read_only_mount(s, pid, false) && !is_read_only_for(pid, s->path))
                 return false;
         s->cause[0] = '\0';
-        unit_paths_restore_writable(pid, s->path, &paths);
+        restore_unit_write_access(pid, s->path, &paths);
         if (paths.read_only[0])
                 text_format(
                         s->cause, sizeof(s->cause),

@@ -3,7 +3,7 @@
  *
  * A bind mount or a mount namespace copies the read-only mount (write_protect.h), and that copy outlives the
  * original. Such a copy cannot be distinguished from a mount that is meant to be read-only. haven therefore
- * restores write access only where a systemd unit declares it (unit_paths.h), and names any other program in
+ * restores write access only where a systemd unit declares it, and names any other program in
  * `haven health`. */
 #pragma once
 

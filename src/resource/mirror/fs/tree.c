@@ -6,11 +6,11 @@
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/fs/cross_device.h"
 #include "resource/mirror/fs/private_mount.h"
-#include "resource/mirror/fs/write_order.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -25,6 +26,41 @@
 #define MARKER_XATTR "trusted.haven.mirror"
 
 const char *const tree_work_dir_names[WORK_DIR_COUNT] = {"new", "swap", "held", "aside"};
+
+/* --- The order of writes --- */
+
+/* Returns true if the ext4 file system has an internal journal. ext2, and ext4 created without a journal,
+ * have none. An external journal does not count, because it may be ahead of data that is still in this disk's
+ * cache. */
+static bool has_journal(int fd)
+{
+        char path[PATH_MAX], disk[PATH_MAX];
+        struct stat st;
+
+        if (fstat(fd, &st) == -1)
+                return false;
+        text_format(path, sizeof(path), "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
+        ssize_t n = readlink(path, disk, sizeof(disk) - 1);
+        disk[n > 0 ? n : 0] = '\0';
+        const char *name = strrchr(disk, '/');
+        if (!name)
+                return false;
+        /* An internal journal is stored in inode 8. */
+        text_format(path, sizeof(path), "/proc/fs/jbd2%s-8", name);
+        return access(path, F_OK) == 0;
+}
+
+/* Returns true if the file system of `fd` gives this guarantee: once a file's data has been written out, a
+ * name that the file gets afterward cannot survive a power failure without the data, even with no fsync().
+ * This holds if one journal records both the names and the data locations (mirror rule M12). */
+static bool write_order_is_preserved(int fd)
+{
+        struct statfs fs;
+
+        if (fstatfs(fd, &fs) == -1)
+                return false;
+        return fs.f_type == XFS_SUPER_MAGIC || (fs.f_type == EXT4_SUPER_MAGIC && has_journal(fd));
+}
 
 /* --- Opening --- */
 
@@ -458,4 +494,57 @@ int tree_set_xattrs(int fd, const uint8_t *extra, size_t size)
                 at += n + 2 + length;
         }
         return error;
+}
+
+/* --- Listing directories --- */
+
+void dir_listing_free(struct dir_listing *n)
+{
+        for (size_t i = 0; i < n->count; i++)
+                free(n->name[i]);
+        free(n->name);
+}
+
+static int add_name(struct dir_listing *n, const char *name)
+{
+        if (n->count == n->capacity) {
+                size_t capacity = n->capacity ? 2 * n->capacity : 32;
+                char **more = realloc(n->name, capacity * sizeof(*more));
+                if (!more)
+                        return -ENOMEM;
+                n->name = more;
+                n->capacity = capacity;
+        }
+        n->name[n->count] = strdup(name);
+        return n->name[n->count] ? (n->count++, 0) : -ENOMEM;
+}
+
+int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing)
+{
+        struct dir_listing n = {0};
+        int error = 0, own = dup(fd);
+        DIR *d = own == -1 ? NULL : fdopendir(own);
+
+        if (!d) {
+                error = -errno;
+                if (own != -1)
+                        close(own);
+                return error;
+        }
+        rewinddir(d);
+        for (struct dirent *e; errno = 0, !error && (e = readdir(d));)
+                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+                    !tree_is_reserved_path(dir, e->d_name))
+                        error = add_name(&n, e->d_name);
+        if (!error && errno)
+                error = -errno;
+        closedir(d);
+        if (error) {
+                dir_listing_free(&n);
+                return error;
+        }
+        if (n.count > 1)
+                qsort(n.name, n.count, sizeof(*n.name), compare_by_name);
+        *ret_listing = n;
+        return 0;
 }

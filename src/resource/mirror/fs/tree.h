@@ -9,6 +9,8 @@
 
 #include "resource/mirror/manifest/item.h"
 
+#include <stddef.h>
+
 #define TREE_WORK_AREA_NAME ".haven"
 #define TREE_ERROR_SIZE     512
 
@@ -35,7 +37,7 @@ struct mirror_tree {
         bool is_mount; /* the root is a mount point, or its path is a symbolic link */
         /* the work area (.haven) is inside the mirrored directory, instead of next to it */
         bool work_area_inside;
-        bool has_ordered_writes; /* the file system orders data writes before renames (write_order.h) */
+        bool has_ordered_writes; /* the file system orders data writes before renames (mirror rule M12) */
         char work_path[ITEM_PATH_SIZE]; /* the work area's path, for messages */
 };
 
@@ -111,3 +113,14 @@ bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct t
 
 /* Flushes the whole file system of the mirrored directory to disk. Returns 0 or a negative errno. */
 int tree_sync_file_system(const struct mirror_tree *t);
+
+/* The sorted names in a directory, without those that tree_is_reserved_path() excludes. */
+struct dir_listing {
+        size_t count, capacity;
+        char **name;
+};
+
+/* Lists the directory `dir`, which is open as `fd`. Returns 0 or a negative errno. After an error, the caller
+ * must not treat the directory as empty (mirror rule M2). */
+int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing);
+void dir_listing_free(struct dir_listing *n);

@@ -1,15 +1,478 @@
-/* Decides how each damaged file is repaired, and passes the repairs to the primary or replica thread in
- * batches (mirror rule M27). */
+/* Decides how each damaged file is repaired, fetches its intact content, and installs it (mirror rule M27). */
 #include "resource/mirror/integrity/repair.h"
 
+#include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/scan/content.h"
+#include "resource/mirror/scan/name_history.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+/* --- Replacing a damaged file, in the role's thread --- */
+
+#define NAME_SIZE            32
+#define FILE_CHANGED_MESSAGE "the file has changed since it was verified"
+
+struct name_search {
+        const struct damaged_file *damage;
+        struct path_set found;
+};
+
+static bool collect_damaged_file_path(void *user, const char *dir, const struct manifest_row *r)
+{
+        struct name_search *n = user;
+
+        if (!r->missing && memcmp(r->item.hash, n->damage->recorded, MIRROR_HASH_SIZE) == 0)
+                path_set_add_name(&n->found, dir, r->name);
+        return true;
+}
+
+static struct path_set find_damaged_file_paths(struct manifest *m, const struct damaged_file *d)
+{
+        struct name_search n = {.damage = d};
+
+        manifest_find_by_inode(m, d->inode, collect_damaged_file_path, &n);
+        return n.found;
+}
+
+static const char *replacement_name(uint64_t inode, char name[static NAME_SIZE])
+{
+        text_format(name, NAME_SIZE, "repair-%llu", (unsigned long long)inode);
+        return name;
+}
+
+static int open_replacement(const struct mirror_tree *t, uint64_t inode, int flags)
+{
+        char name[NAME_SIZE];
+        int fd = openat(t->work_fd[WORK_DIR_STAGING], replacement_name(inode, name),
+                        flags | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+        return fd == -1 ? -errno : fd;
+}
+
+static void repair_remove_replacement_file(const struct mirror_tree *t, uint64_t inode)
+{
+        char name[NAME_SIZE];
+
+        (void)unlinkat(t->work_fd[WORK_DIR_STAGING], replacement_name(inode, name), 0);
+}
+
+int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d)
+{
+        repair_remove_replacement_file(t, d->inode);
+        return open_replacement(t, d->inode, O_RDWR | O_CREAT | O_EXCL);
+}
+
+static int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d)
+{
+        return open_replacement(t, d->inode, O_RDONLY);
+}
+
+/* Returns the reason why the damaged file cannot be replaced now, or NULL. A hard link that is not replaced,
+ * or a process that is writing, would continue to use the damaged file. */
+static const char *check_replaceable(const struct applier *c, const char *dir, const struct manifest_row *r,
+                                     size_t names, bool primary, struct stat *ret_stat)
+{
+        int fd = checker_open_file(c->tree, dir, r);
+        const char *obstacle = NULL;
+
+        if (fd == -1)
+                return FILE_CHANGED_MESSAGE;
+        if (content_has_writer(fd))
+                obstacle = "a process has the file open for writing";
+        else if (tree_stat(c->tree, fd, "", ret_stat) == -1 ||
+                 item_timespec_ns(&ret_stat->st_ctim) != r->ctime)
+                obstacle = FILE_CHANGED_MESSAGE;
+        else if (primary && ret_stat->st_nlink != names)
+                obstacle = "the file has hard links that are not replicated";
+        close(fd);
+        return obstacle;
+}
+
+static int replace_damaged_hard_link(struct applier *c, const char *dir, const struct manifest_row *r, int fd)
+{
+        struct queued_change w = {.item = r->item,
+                                  .stamp = r->stamp,
+                                  .content_version = r->content_version,
+                                  .name_version = r->name_version};
+        int parent = tree_open_directory(c->tree, dir);
+        struct installed_file placed;
+        struct stat st;
+
+        if (parent < 0)
+                return parent;
+        text_copy(w.dir, sizeof(w.dir), dir);
+        text_copy(w.name, sizeof(w.name), r->name);
+        int error = fstat(parent, &st) == -1
+                            ? -errno
+                            : apply_install_entry(c, &w, c->next_work_number++, fd, 0, &placed);
+        if (!error) {
+                apply_record_in_manifest(c, &w, &placed);
+                (void)apply_file_mtime(parent, item_timespec_ns(&st.st_mtim));
+        }
+        close(parent);
+        return error;
+}
+
+/* Sets the attributes of the file that will replace a damaged one, flushes it to disk, and checks that the
+ * damaged file can still be replaced. The check comes last, so that the file rarely changes between the check
+ * and the exchange, which would then have to be undone. */
+static const char *prepare_replacement(const struct applier *c, const char *dir, const struct manifest_row *r,
+                                       int fd, size_t names, bool primary, struct stat *ret_old)
+{
+        int error = apply_file_attributes(fd, &r->item);
+
+        if (!error && fsync(fd) == -1)
+                error = -errno;
+        return error ? strerror(-error) : check_replaceable(c, dir, r, names, primary, ret_old);
+}
+
+/* Records the inode and the final ctime of a repaired file in the manifest; each link and unlink during the
+ * repair has changed the ctime. On the primary, an application may already have written to the file, so the
+ * ctime is cleared and the next scan reads it. */
+static void record_replacement(struct applier *c, const char *dir, const char *name, bool primary)
+{
+        int parent = tree_open_directory(c->tree, dir);
+        struct stat st;
+
+        if (parent >= 0 && tree_stat(c->tree, parent, name, &st) == 0)
+                manifest_update_inode(c->manifest, dir, name, st.st_ino,
+                                      primary ? 0 : item_timespec_ns(&st.st_ctim));
+        if (parent >= 0)
+                close(parent);
+}
+
+/* Replaces each hard link of the damaged file with the intact file `fd`. The ctime in the manifest rows is
+ * cleared first, so that the damaged file no longer matches them. It is therefore quarantined (mirror rule
+ * M13), and is not mistaken for a hard link to the new file. */
+static int replace_all_damaged_hard_links(struct applier *c, const struct damaged_file *d,
+                                          const struct path_set *names, int fd, struct path_set *rescan)
+{
+        size_t placed = 0;
+        int error = 0;
+        struct manifest_row r;
+
+        for (size_t i = 0; i < names->count; i++)
+                manifest_update_inode(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]),
+                                      d->inode, 0);
+        while (placed < names->count && !error) {
+                const char *dir = names->dir[placed];
+
+                if (!manifest_get(c->manifest, dir, path_set_entry_name(dir), &r)) {
+                        error = -EIO;
+                        break;
+                }
+                error = replace_damaged_hard_link(c, dir, &r, fd);
+                placed += !error;
+                manifest_row_destroy(&r);
+        }
+        repair_remove_replacement_file(c->tree, d->inode);
+        for (size_t i = 0; i < names->count; i++) {
+                if (rescan)
+                        path_set_add_name(rescan, names->dir[i], path_set_entry_name(names->dir[i]));
+                if (i < placed)
+                        record_replacement(c, names->dir[i], path_set_entry_name(names->dir[i]),
+                                           rescan != NULL);
+                else
+                        manifest_update_inode(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]),
+                                              d->inode, d->ctime);
+        }
+        return error;
+}
+
+/* Returns true if all names of the damaged file still refer to the inode in the manifest. Checking the file's
+ * ctime is not enough: a directory above one of the names may have been replaced since the last scan, which
+ * does not change the file. */
+static bool all_paths_have_recorded_inode(const struct applier *c, const struct path_set *names)
+{
+        bool has = true;
+        struct manifest_row r;
+
+        for (size_t i = 0; has && i < names->count; i++) {
+                if (!manifest_get(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]), &r))
+                        return false;
+                int parent = tree_open_directory(c->tree, names->dir[i]);
+                struct stat st;
+                has = parent >= 0 && tree_stat(c->tree, parent, r.name, &st) == 0 && st.st_ino == r.inode;
+                if (parent >= 0)
+                        close(parent);
+                manifest_row_destroy(&r);
+        }
+        return has;
+}
+
+const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
+                                       struct path_set *rescan)
+{
+        manifest_begin(c->manifest);
+        struct path_set names = find_damaged_file_paths(c->manifest, d);
+        const char *failure = FILE_CHANGED_MESSAGE;
+        struct stat old = {0};
+        struct manifest_row r;
+
+        if (names.count > 0 && !names.needs_full_scan &&
+            manifest_get(c->manifest, names.dir[0], path_set_entry_name(names.dir[0]), &r)) {
+                if (r.ctime == d->ctime)
+                        failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != NULL,
+                                                      &old);
+                manifest_row_destroy(&r);
+        }
+        if (!failure && !all_paths_have_recorded_inode(c, &names))
+                failure = FILE_CHANGED_MESSAGE;
+        c->expected = rescan ? &old : NULL;
+        int error = failure ? 0 : replace_all_damaged_hard_links(c, d, &names, fd, rescan);
+        c->expected = NULL;
+        path_set_clear(&names);
+        c->needs_rescan |= manifest_commit(c->manifest) < 0;
+        return error == -ESTALE || error == -ENOENT ? FILE_CHANGED_MESSAGE
+               : error                              ? strerror(-error)
+                                                    : failure;
+}
+
+/* Handles a file that is intact although it differs from its recorded checksum. When the primary begins its
+ * next timeline, it sends the file's current content, and the replicas quarantine their versions. Must be
+ * called in a manifest transaction. */
+static void repair_mark_file_for_resend(struct scan *l, const struct damaged_file *d)
+{
+        struct path_set names = find_damaged_file_paths(l->manifest, d);
+        struct manifest_row r;
+
+        for (size_t i = 0; i < names.count; i++) {
+                if (!manifest_get(l->manifest, names.dir[i], path_set_entry_name(names.dir[i]), &r))
+                        continue;
+                manifest_update_inode(l->manifest, names.dir[i], r.name, r.inode, 0);
+                /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that
+                 * they also keep the version that they have now. */
+                r.stamp.version++;
+                name_history_mark_version_lost(l, names.dir[i], &r);
+                manifest_row_destroy(&r);
+        }
+        path_set_clear(&names);
+}
+
+/* --- The request `content` ---
+ *
+ * Lets the primary fetch the intact content of a damaged file from a replica.
+ *
+ * The request has the members "checksum" and "size". Each row of the reply has "offset" and "data" (base64),
+ * or is an empty keepalive. Zeros are not sent. */
+
+#define SEND_BLOCK_SIZE 32768
+#define BASE64_VARIANT  sodium_base64_VARIANT_ORIGINAL
+#define CANDIDATES_MAX  8
+/* ms between the empty replies that keep a repair request's connection alive */
+#define KEEPALIVE_INTERVAL_MS 2000
+#define RECEIVE_TIMEOUT_MS    30000 /* how long to wait for the next part of the replica's reply, in ms */
+#define POLL_MS               200
+
+/* --- On the replica --- */
+
+struct sender {
+        struct mirror_request *request;
+        int64_t sent_ms;
+};
+
+static bool send_keepalive(void *user, uint64_t bytes)
+{
+        struct sender *s = user;
+
+        if (mirror_now_ms() < s->sent_ms + KEEPALIVE_INTERVAL_MS)
+                return true;
+        s->sent_ms = mirror_now_ms();
+        return request_send_reply_row(s->request, json_object());
+}
+
+static bool collect_path_with_hash(void *user, const char *dir, const struct manifest_row *r)
+{
+        struct path_set *candidates = user;
+
+        path_set_add_name(candidates, dir, r->name);
+        return candidates->count < CANDIDATES_MAX;
+}
+
+static int open_if_intact(struct checker *c, const char *mark, const uint8_t hash[static MIRROR_HASH_SIZE])
+{
+        struct checker_cursor at;
+        char path[ITEM_PATH_SIZE];
+        struct damaged_file d;
+        struct manifest_row r;
+
+        if (!item_path_join(mark, path_set_entry_name(mark), path) ||
+            checker_find_file(c, path, &at, &r) <= 0)
+                return -1;
+        bool intact = memcmp(r.item.hash, hash, MIRROR_HASH_SIZE) == 0 &&
+                      checker_verify_file(c, at.dir, &r, &d) == CHECKER_INTACT;
+        int fd = intact ? checker_open_file(&c->tree, at.dir, &r) : -1;
+        manifest_row_destroy(&r);
+        return fd;
+}
+
+static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_HASH_SIZE])
+{
+        struct path_set candidates = {0};
+        int fd = -1;
+
+        manifest_begin(c->manifest);
+        manifest_find_by_hash(c->manifest, hash, collect_path_with_hash, &candidates);
+        (void)manifest_commit(c->manifest);
+        for (size_t i = 0; i < candidates.count && fd == -1; i++)
+                fd = open_if_intact(c, candidates.dir[i], hash);
+        path_set_clear(&candidates);
+        return fd;
+}
+
+static void send_content(struct checker *c, struct mirror_request *r, int fd, uint64_t size)
+{
+        static _Atomic uint64_t rate;
+        char text[sodium_base64_ENCODED_LEN(SEND_BLOCK_SIZE, BASE64_VARIANT)];
+
+        rate = r->node.desired.rate;
+        if (r->channel)
+                channel_set_rate_limit(r->channel, &rate);
+        for (uint64_t at = 0;
+             (at = sparse_hole_end(fd, at, size)) < size && !r->closed && checker_report_progress(c, 0);) {
+                ssize_t n = pread(fd, c->buffer, SEND_BLOCK_SIZE, (off_t)at);
+                if (n <= 0) {
+                        request_fail(r, "cannot read the intact copy of the file");
+                        return;
+                }
+                if (!sparse_is_all_zero(c->buffer, (size_t)n))
+                        request_send_reply_row(r, json_pack("{s:I, s:s}", "offset", (json_int_t)at, "data",
+                                                            sodium_bin2base64(text, sizeof(text), c->buffer,
+                                                                              (size_t)n, BASE64_VARIANT)));
+                at += (uint64_t)n;
+        }
+}
+
+void repair_handle_content_request(struct mirror_request *r)
+{
+        const char *hex = json_string_value(json_object_get(r->arguments, "checksum"));
+        struct sender s = {.request = r, .sent_ms = mirror_now_ms()};
+        struct checker c = {.mirror = r->mirror, .progress = send_keepalive, .user = &s};
+        uint8_t hash[MIRROR_HASH_SIZE] = {0};
+        char why[TREE_ERROR_SIZE] = "the mirrored directory is not available";
+
+        if (!hex || sodium_hex2bin(hash, sizeof(hash), hex, strlen(hex), NULL, NULL, NULL) != 0) {
+                request_fail(r, "the repair request contains an invalid checksum");
+                return;
+        }
+        if (!r->node.tree_is_open || !checker_open(&c, r->settings->path, why)) {
+                request_fail(r, "%s", why);
+                return;
+        }
+        int fd = find_intact_file(&c, hash);
+        if (fd == -1) {
+                request_fail(r, "there is no intact copy");
+        } else {
+                send_content(&c, r, fd, (uint64_t)json_integer_value(json_object_get(r->arguments, "size")));
+                close(fd);
+        }
+        checker_close(&c);
+}
+
+/* --- On the primary --- */
+
+static bool wait_for_reply_data(struct checker *c, struct channel *call)
+{
+        for (int waited = 0; waited < RECEIVE_TIMEOUT_MS && checker_report_progress(c, 0); waited += POLL_MS)
+                if (channel_wait_readable(call, POLL_MS))
+                        return true;
+        return false;
+}
+
+static int write_received_block(struct checker *c, const json_t *row, int fd, uint64_t size)
+{
+        const char *data = json_string_value(json_object_get(row, "data"));
+        uint64_t offset = (uint64_t)json_integer_value(json_object_get(row, "offset"));
+        size_t n = 0;
+
+        if (!data)
+                return 0;
+        if (sodium_base642bin(c->buffer, SEND_BLOCK_SIZE, data, strlen(data), NULL, &n, NULL,
+                              BASE64_VARIANT) != 0 ||
+            offset > size || n > size - offset)
+                return -EBADMSG;
+        return io_pwrite_all(fd, c->buffer, n, offset);
+}
+
+/* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right
+ * content, or another negative errno. */
+static int receive_from_replica(struct checker *c, struct channel *call, const struct damaged_file *d, int fd)
+{
+        int error = ftruncate(fd, 0) == -1 || ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
+        char why[MIRROR_REQUEST_ERROR_SIZE] = "";
+        uint8_t hash[MIRROR_HASH_SIZE];
+
+        for (bool more = true; more && !error;) {
+                if (!wait_for_reply_data(c, call))
+                        return -ESTALE;
+                json_t *row = request_next_remote_row(call, NULL, why);
+                more = row != NULL;
+                error = write_received_block(c, row, fd, d->size);
+                json_decref(row);
+        }
+        if (error || why[0])
+                return error ? error : -ESTALE;
+        error = checker_hash_file(c, fd, d->size, hash);
+        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH_SIZE) == 0 ? 0 : -ESTALE;
+}
+
+/* Requests the content from one node. Returns -EHOSTUNREACH if the node has not accepted the request. */
+static int fetch_from_node(struct checker *c, const char *address, const struct damaged_file *d, int fd)
+{
+        char hex[2 * MIRROR_HASH_SIZE + 1], why[MIRROR_REQUEST_ERROR_SIZE];
+        json_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
+                                    sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE), "size",
+                                    (json_int_t)d->size);
+        struct channel *call = request_send_to_node(c->mirror, address, request, why);
+        int error = call ? receive_from_replica(c, call, d, fd) : -EHOSTUNREACH;
+
+        channel_close(call);
+        json_decref(request);
+        return error;
+}
+
+/* Fetches an intact copy of the damaged file from a node at one of the space-separated addresses. On failure,
+ * returns false with the reason in `why`. */
+static bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
+                                     char why[static DAMAGE_REASON_SIZE])
+{
+        int fd = repair_create_replacement(&c->tree, d), error = fd < 0 ? fd : -ESTALE;
+        char address[IP_TEXT_SIZE], unreachable[IP_TEXT_SIZE] = "";
+
+        for (const char *at = addresses; *at && error == -ESTALE; at += strcspn(at, " "), at += *at == ' ') {
+                text_format(address, sizeof(address), "%.*s", (int)strcspn(at, " "), at);
+                error = fetch_from_node(c, address, d, fd);
+                if (error == -EHOSTUNREACH) {
+                        text_copy(unreachable, sizeof(unreachable), address);
+                        error = -ESTALE;
+                }
+        }
+        if (!error && fsync(fd) == -1)
+                error = -errno;
+        if (fd >= 0)
+                close(fd);
+        if (!error)
+                return true;
+        if (error != -ESTALE)
+                text_copy(why, DAMAGE_REASON_SIZE, strerror(-error));
+        else if (unreachable[0])
+                text_format(why, DAMAGE_REASON_SIZE,
+                            "the replica at %s is offline or runs an earlier release of haven", unreachable);
+        else
+                text_copy(why, DAMAGE_REASON_SIZE, "no replica has an intact copy");
+        repair_remove_replacement_file(&c->tree, d->inode);
+        return false;
+}
+
+/* --- Batches of repairs --- */
 
 #define BATCH_FILES_MAX 64
 #define BATCH_BYTES_MAX (64 << 20)

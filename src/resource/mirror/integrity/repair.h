@@ -10,7 +10,7 @@
 #include "resource/mirror/replica/replica.h"
 #include "resource/mirror/request/request.h"
 
-/* --- repair.c: for any thread except the role's thread --- */
+/* --- For any thread except the role's thread --- */
 
 /* Tries to repair the files in the list of damaged files that are below `path`, and waits for the result. A
  * repaired file is removed from the list. Unless `requested` is set, only the entries marked as automatic are
@@ -23,7 +23,10 @@ uint64_t repair_request_full_comparison(void);
  * `*ret_missing` is the number of entries that the replica could not bring up to date. */
 bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing);
 
-/* --- repair.c: for the role's thread --- */
+/* Handles the request `content`, with which the primary fetches an intact copy from a replica. */
+void repair_handle_content_request(struct mirror_request *r);
+
+/* --- For the role's thread --- */
 
 /* Carries out the repairs and scans that other threads have requested, on the primary. A repair may require a
  * new timeline, in which case `l->serving` becomes false. */
@@ -32,30 +35,13 @@ void repair_on_primary(struct mirror_primary *l);
  * primary may be outstanding. Returns 0 or -ENOTCONN. */
 int repair_on_replica(struct mirror_replica *f);
 
-/* --- repair_install.c --- */
-
 /* These functions create or open the file in the staging directory that will replace a damaged file. They
  * return a descriptor or a negative errno. The file cannot be unnamed (O_TMPFILE), because the thread that
  * fetches it and the thread that installs it use different mounts, and a descriptor cannot be linked across
  * mounts. */
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
-int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d);
-void repair_remove_replacement_file(const struct mirror_tree *t, uint64_t inode);
 /* Puts the replacement, which is open as `fd`, in place of the damaged file under each of that file's names.
  * On the primary, the names are added to `rescan` for the next scan; a replica passes NULL. Returns NULL on
  * success, or the reason for the failure. */
 const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
                                        struct path_set *rescan);
-/* Handles a file that is intact although it differs from its recorded checksum. When the primary begins its
- * next timeline, it sends the file's current content, and the replicas quarantine their versions. Must be
- * called in a manifest transaction. */
-void repair_mark_file_for_resend(struct scan *l, const struct damaged_file *d);
-
-/* --- repair_fetch.c --- */
-
-/* Fetches an intact copy of the damaged file from a node at one of the space-separated addresses. On failure,
- * returns false with the reason in `why`. */
-bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
-                              char why[static DAMAGE_REASON_SIZE]);
-/* Handles the request `content`, which repair_fetch_replacement() sends. */
-void repair_handle_content_request(struct mirror_request *r);

@@ -4,7 +4,9 @@
 #include "base/log.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
+#include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/net/listener.h"
+#include "resource/mirror/trash/requests.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -188,6 +190,25 @@ json_t *request_next_remote_row(struct channel *call, struct mirror_request *ori
 }
 
 /* --- Serving requests --- */
+
+static const struct {
+        const char *name;
+        request_operation_fn *run;
+} operations[] = {
+        {"content", repair_handle_content_request}, {"list", request_handle_list},
+        {"verify", request_handle_verify},          {"wait", request_handle_wait},
+        {"deleted", trash_handle_list_request},     {"fetch-deleted", trash_handle_fetch_request},
+        {"restore", trash_handle_restore_request},  {"restore-quarantined", trash_handle_restore_request},
+        {"quarantined", trash_handle_list_request}, {"discard", trash_handle_discard_request},
+};
+
+request_operation_fn *request_find_operation(const char *name)
+{
+        for (size_t i = 0; i < ARRAY_SIZE(operations); i++)
+                if (strcmp(operations[i].name, name) == 0)
+                        return operations[i].run;
+        return NULL;
+}
 
 static void forward_request(struct mirror_request *r, const char *address, json_t *arguments)
 {

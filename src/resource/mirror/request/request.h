@@ -32,7 +32,7 @@ struct mirror_request {
 };
 
 typedef void request_operation_fn(struct mirror_request *r);
-/* Returns the handler for an operation, or NULL if there is none (operations.c). */
+/* Returns the handler for an operation, or NULL if there is none. */
 request_operation_fn *request_find_operation(const char *name);
 
 /* Starts the threads that accept requests until the process exits. Both arguments must remain valid. */
@@ -60,3 +60,24 @@ struct channel *request_send_to_node(const struct mirror *m, const char *address
  * which may be NULL, is cancelled. */
 json_t *request_next_remote_row(struct channel *call, struct mirror_request *origin,
                                 char why[static MIRROR_REQUEST_ERROR_SIZE]);
+
+/* The handler of the request `list`, which reports the paths that are pending, failed or skipped
+ * on this node. */
+void request_handle_list(struct mirror_request *r);
+
+/* The handler of the request `verify`. It checks this node's files below a path at full speed,
+ * and repairs them if "repair" is true.
+ *
+ * Every row of the reply has "node" and "type". The type is "progress", "file" (one row for each mismatch) or
+ * "summary" (the last row). */
+void request_handle_verify(struct mirror_request *r);
+
+/* The handler of the request `wait` on the primary. It returns when every replica has all changes
+ * that were made before the request (mirror rule M31).
+ *
+ * The argument "timeout_ms" limits the wait. The reply has one row for each replica, with "node", "current"
+ * and "text". */
+void request_handle_wait(struct mirror_request *r);
+/* On the primary, waits until each connected node has tried to apply the changes made so far. Sets the request's
+ * error if a node takes too long. */
+void request_await_attempts(struct mirror_request *r);

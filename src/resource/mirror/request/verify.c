@@ -1,6 +1,6 @@
 /* Runs `haven mirror verify` on one node: compares the entries with the primary's, checks the contents, and
  * optionally repairs them. */
-#include "resource/mirror/request/verify.h"
+#include "resource/mirror/request/request.h"
 
 #include "base/text.h"
 #include "resource/mirror/integrity/repair.h"

@@ -3,7 +3,7 @@
 #include "resource/mirror/scan/exclude.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/dir_listing.h"
+#include "resource/mirror/fs/tree.h"
 #include "resource/mirror/scan/pattern.h"
 
 #include <fcntl.h>

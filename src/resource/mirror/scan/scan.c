@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
-#include "resource/mirror/fs/dir_listing.h"
+#include "resource/mirror/fs/tree.h"
 #include "resource/mirror/integrity/damage_filter.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"

@@ -6,16 +6,132 @@
 #include "base/text.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
-#include "resource/mirror/trash/arrivals.h"
-#include "resource/mirror/trash/dropped.h"
-#include "resource/mirror/trash/mass_deletion.h"
+#include "resource/mirror/trash/trash.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include <xxhash.h>
+
+/* --- Arrivals ---
+ *
+ * Remembers the files, links and directories that a replica has received recently ("arrivals"). A rename
+ * reaches the replica as a new name followed by a deletion. A deletion that matches an arrival is therefore a
+ * rename, and the file does not go to the trash (mirror rule M30). */
+
+struct arrival {
+        uint64_t key; /* hash of the file's content and mtime, or of its inode; 0 if the slot is free */
+        /* how often the key was added; the caller decrements this for each deletion that it recognizes as a
+         * rename */
+        uint32_t count;
+        char *path; /* path of the last file that was received with this key; may be NULL */
+};
+
+/* The recently received files, in two hash tables. A zeroed struct is empty. */
+struct arrivals {
+        struct arrival_set {
+                struct arrival *slot;
+                size_t used, size;
+        } set[2]; /* the newer set, then the older set */
+};
+
+#define SLOTS_MAX (1U << 22)
+#define USED_BIT  (1ULL << 63)
+
+static struct arrival *find_slot(const struct arrival_set *s, uint64_t key)
+{
+        size_t i = (size_t)key & (s->size - 1);
+
+        while (s->slot[i].key && s->slot[i].key != (key | USED_BIT))
+                i = (i + 1) & (s->size - 1);
+        return &s->slot[i];
+}
+
+static bool grow_table(struct arrival_set *s)
+{
+        struct arrival_set larger = {.used = s->used, .size = s->size ? 2 * s->size : 256};
+
+        larger.slot = larger.size <= SLOTS_MAX ? calloc(larger.size, sizeof(*larger.slot)) : NULL;
+        if (!larger.slot)
+                return false;
+        for (size_t i = 0; i < s->size; i++)
+                if (s->slot[i].key)
+                        *find_slot(&larger, s->slot[i].key) = s->slot[i];
+        free(s->slot);
+        *s = larger;
+        return true;
+}
+
+/* Records that a file with this key has arrived from the primary. `path` may be NULL. The arrival is ignored
+ * if the table is full or memory is exhausted. */
+static void arrivals_add(struct arrivals *a, uint64_t key, const char *path)
+{
+        struct arrival_set *s = &a->set[0];
+
+        if (4 * s->used >= 3 * s->size && !grow_table(s))
+                return;
+        struct arrival *slot = find_slot(s, key);
+        s->used += slot->key == 0;
+        free(slot->path);
+        *slot = (struct arrival){
+                .key = key | USED_BIT, .count = slot->count + 1, .path = path ? strdup(path) : NULL};
+}
+
+/* Returns the record for `key`, or NULL if the key is unknown or its `count` has dropped to 0. */
+static struct arrival *arrivals_find(struct arrivals *a, uint64_t key)
+{
+        for (int i = 0; i < 2; i++) {
+                struct arrival *slot = a->set[i].size ? find_slot(&a->set[i], key) : NULL;
+
+                if (slot && slot->count > 0)
+                        return slot;
+        }
+        return NULL;
+}
+
+/* Forgets the keys that were added before the previous call of this function. A key thus survives exactly one
+ * call. */
+static void arrivals_expire(struct arrivals *a)
+{
+        for (size_t i = 0; i < a->set[1].size; i++)
+                free(a->set[1].slot[i].path);
+        free(a->set[1].slot);
+        a->set[1] = a->set[0];
+        a->set[0] = (struct arrival_set){0};
+}
+
+/* --- The thresholds of a mass deletion --- */
+
+/* Returns true if the loss of `lost` out of `peak` files is a mass deletion. The limits are high enough to
+ * ignore routine deletions, such as removing one of several releases of an application, or expiring the files
+ * in a session directory. */
+static bool is_mass_deletion(uint64_t lost, uint64_t peak)
+{
+        return lost >= 100000 || (lost >= 50 && 3 * lost > peak) || (lost >= 10 && 10 * lost >= 9 * peak);
+}
+
+void mass_deletion_update(struct mass_deletion *d, int64_t now_ms, uint64_t deleted, uint64_t files)
+{
+        if (!d->raised_ms && (!d->window_start_ms || now_ms - d->window_start_ms > MASS_DELETION_WINDOW_MS))
+                *d = (struct mass_deletion){.window_start_ms = now_ms};
+        d->deleted += deleted;
+        if (files + deleted > d->peak)
+                d->peak = files + deleted;
+        d->lost = d->peak - files < d->deleted ? d->peak - files : d->deleted;
+        if (d->lost > d->reported + d->reported / 10 && is_mass_deletion(d->lost, d->peak)) {
+                d->raised_ms = now_ms;
+                d->reported = d->lost;
+        } else if (d->raised_ms && d->lost <= d->reported / 10) {
+                *d = (struct mass_deletion){0};
+        }
+}
+
+/* --- Deletions --- */
 
 #define MASS_DELETION_PROBLEM "mirror-mass-deletion"
 #define PROBLEM_LIFETIME_MS   3600000

@@ -9,6 +9,9 @@
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/trash/trash.h"
 
+#include <stdbool.h>
+#include <stdint.h>
+
 struct deletion_tracker;
 
 /* Creates a deletion tracker. `keep_ms` is the setting keep-deleted. Returns NULL if out of memory. */
@@ -34,3 +37,20 @@ void deletions_make_room(struct applier *c, const struct queued_change *w, int e
 /* Forgets received files that arrived too long ago to be part of a rename, and checks for a mass deletion. To
  * be called after each reply from the primary, outside of a transaction. */
 void deletions_housekeeping(struct applier *c);
+
+#define MASS_DELETION_WINDOW_MS 600000
+
+/* The counters for detecting a mass deletion. A zeroed struct is the initial state. */
+struct mass_deletion {
+        int64_t window_start_ms; /* start of the current time window, or 0 */
+        uint64_t peak;    /* the greatest number of files that the directory had in the current time window */
+        uint64_t deleted; /* files deleted in the current time window */
+        uint64_t lost;    /* net number of files that the directory has lost through deletions */
+        uint64_t reported; /* the value that `lost` had at `raised_ms` */
+        /* when a mass deletion was detected or was last found to have grown; 0 if there is none */
+        int64_t raised_ms;
+};
+
+/* Updates the counters, and sets or clears `d->raised_ms`, which indicates a mass deletion. `deleted` files
+ * were deleted since the last call, and the directory has `files` files now. */
+void mass_deletion_update(struct mass_deletion *d, int64_t now_ms, uint64_t deleted, uint64_t files);

@@ -4,8 +4,6 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "resource/mirror/fs/sparse.h"
-#include "resource/mirror/trash/dropped.h"
-#include "resource/mirror/trash/owners.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <dirent.h>

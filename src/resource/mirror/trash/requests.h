@@ -2,11 +2,13 @@
  * (trash.h). */
 #pragma once
 
+#include "resource/mirror/fs/id_map.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/request/request.h"
 
 /* The message types in the reply to `fetch-deleted`. Each entry is sent as one ITEM, any number of DATA and
  * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, PROTO_OWNER_NAME
- * messages for the entry's IDs precede each ITEM (owners.h). */
+ * messages for the entry's IDs precede each ITEM (trash.h). */
 enum trash_message_tag {
         TRASH_MSG_ITEM = 2, /* an item as encoded by item_encode() */
         TRASH_MSG_DATA,     /* the offset as u64, then the content */
@@ -33,3 +35,29 @@ void trash_handle_discard_request(struct mirror_request *r);
  * and "address". `restore-quarantined` leaves out the deleted files; with "force", it replaces existing
  * files. */
 void trash_handle_restore_request(struct mirror_request *r);
+
+/* --- restore.c ---
+ *
+ * Creates restored entries in the primary's tree. An existing entry is never discarded (mirror rule M30).
+ *
+ * The functions return 0 or a negative errno; -EEXIST means that the name is in use. */
+
+#define RESTORE_ERROR_SIZE 512
+
+/* Identifies a regular file that was restored. The owner is included because inode numbers are reused. */
+struct restored_file {
+        dev_t device;
+        ino_t inode;
+        uid_t uid;
+};
+
+/* Reads one entry of a `fetch-deleted` reply, and creates it as `path`. Returns -ENOTCONN if the
+ * connection is lost. Returns -ESRCH, with the reason in `why`, if the file's owner is uncertain. `ret_file`
+ * is set only for a regular file. */
+int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, struct channel *call,
+                          struct id_map *owners, const char *path, struct restored_file *ret_file,
+                          char why[static RESTORE_ERROR_SIZE]);
+/* Creates `path` as a hard link to the file `existing`. Returns -ESTALE if that name no longer refers to
+ * `file`. */
+int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const char *existing,
+                      const struct restored_file *file, const char *path);

@@ -9,14 +9,14 @@
  * tree, and is marked with TRASH_PARENT_XATTR.
  *
  * A background thread removes files when they expire, exceed the size limit, or occupy space that the file
- * system needs (usage.h). Any thread may call these functions. */
+ * system needs. Any thread may call these functions. */
 #pragma once
 
+#include "resource/mirror/fs/id_map.h"
 #include "resource/mirror/fs/tree.h"
 
 #define TRASH_GENERATION_SIZE 19 /* size of "2026-12-27_07.48.0" with its null byte */
 
-struct id_map;
 struct trash;
 
 /* Creates the trash and starts its thread. If `keep_ms` is 0, nothing is kept, and files that were kept
@@ -42,7 +42,7 @@ void trash_reclaim_space(struct trash *t, uint64_t bytes);
 /* Removes half of the files that count against the same disk quota as the file `path` of the user `uid`. */
 void trash_shrink_share(struct trash *t, const char *path, uid_t uid);
 
-/* --- read.c --- */
+/* --- store.c: the layout of the trash and the quarantine --- */
 
 struct trash_entry {
         /* path relative to the trash directory: GENERATION/PATH, where GENERATION names the minute of
@@ -92,3 +92,42 @@ bool trash_find_next_generation(int trash, const char *after, char name[static T
 /* Opens the trash entry with the path `id`, and reads its attributes. Returns a descriptor, which is readable
  * if the entry is a file, or a negative errno. */
 int trash_open_entry(int trash, const char *id, struct item *ret_item);
+
+/* --- The names of owners ---
+ *
+ * Records the user and group names of the deleted files in the trash, for the setting owners = name.
+ *
+ * A kept file has this node's IDs, and an ID can belong to another user by the time of a restore. The
+ * extended attribute TRASH_OWNERS_XATTR therefore holds the names that the primary used when the file was
+ * deleted. The record has a line "u ID NAME" or "g ID NAME" for each ID. NAME is empty if the ID had no name,
+ * and ":" if the ID stood for several of the primary's IDs. */
+
+#define TRASH_OWNERS_XATTR "trusted.haven.owners"
+
+/* Stores the user and group names of a file in the trash in its attribute TRASH_OWNERS_XATTR. `fd` and `is`
+ * come from trash_open_entry(). `replica` is the ID mapping of the connection to the primary. */
+void trash_record_owners(struct id_map *replica, int fd, const struct item *is);
+/* Sends a PROTO_OWNER_NAME message for each user and group ID of a file in the trash. An ID that is not
+ * listed in TRASH_OWNERS_XATTR is sent with its current name. Returns 0, -ENOTUNIQ if the owner is ambiguous,
+ * or -EAGAIN if the name service does not answer. */
+int trash_send_owners(struct channel *w, int fd, const struct item *is);
+
+/* --- The records of dropped files ---
+ *
+ * Records the deleted files that the trash has not kept for the whole keep-deleted time, so that a restore can
+ * name what is missing.
+ *
+ * The trash directory has a file "dropped-GENERATION" for each minute of deletion. A record in it is
+ * "DELETED_NS MTIME PATH" and a null byte. If a record cannot be stored, the empty file
+ * "dropped-GENERATION.incomplete" says that unknown files are missing. */
+
+/* Records a file that was deleted from the tree at `deleted_ns`. The caller holds the trash's lock. */
+void trash_dropped_add(int trash, const char *path, int64_t deleted_ns, int64_t mtime);
+/* Returns the number of files that this process has dropped since the last call. */
+uint64_t trash_dropped_take_count(void);
+/* Removes the records from before `until_ns`, and limits the space of the others. The caller holds the trash's
+ * lock. */
+void trash_dropped_expire(int trash, int64_t until_ns);
+/* Visits the records at and below `top`. Only `path`, `deleted_ns` and `mtime` are set in an entry. The path ""
+ * stands for unknown files. Returns 0 or a negative errno. */
+int trash_dropped_walk(int trash, const char *top, trash_entry_fn *on_entry, void *user);

@@ -1,6 +1,6 @@
 /* The limits of a mass deletion, and the formats that one release leaves to the next: kept files and names in requests. */
 #include "resource/mirror/request/format.h"
-#include "resource/mirror/trash/mass_deletion.h"
+#include "resource/mirror/trash/deletions.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <setjmp.h>

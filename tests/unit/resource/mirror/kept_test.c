@@ -2,8 +2,6 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/trash/dropped.h"
-#include "resource/mirror/trash/owners.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <errno.h>

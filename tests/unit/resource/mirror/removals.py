@@ -225,7 +225,7 @@ REMOVALS = [
      "!damage_filter_must_delay_change(l, old, st, ret_item)", "true", "damage an_append_to_a_damaged_file_keeps_the_intact_copies"),
     ("M27", "a change in the old part of a log is not taken for damage", "scan/growing_files.c",
      "!known && untouched", "false", "damage damage_in_the_old_part_of_a_log_keeps_the_intact_copies"),
-    ("M27", "a repair replaces a file that an application has just changed", "integrity/repair_install.c",
+    ("M27", "a repair replaces a file that an application has just changed", "integrity/repair.c",
      "rescan ? &old : NULL", "NULL", "damage a_write_during_a_repair_stays_in_the_file"),
     ("M28", "the list of damaged files is emptied with the manifest", "integrity/scrub.c",
      "is_manifest_incomplete(c->manifest)", "manifest_get_number(c->manifest, \"rebuilt\") != 0",

@@ -3,9 +3,7 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/trash/dropped.h"
 #include "resource/mirror/trash/requests.h"
-#include "resource/mirror/trash/restore_entry.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <errno.h>

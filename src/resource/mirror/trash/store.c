@@ -1,14 +1,15 @@
-/* Opens and walks the trash, which holds the deleted files that a node keeps. Other threads may remove files
- * during a walk. */
+/* The layout on disk that the trash and the quarantine share. Other threads may remove files during a walk. */
 #include "resource/mirror/trash/trash.h"
 
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/mirror/net/protocol.h"
 #include "resource/mirror/request/format.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -345,4 +346,216 @@ int trash_open_entry(int trash, const char *id, struct item *ret_item)
                 close(fd);
         }
         return error ? error : fd;
+}
+
+/* --- The names of owners --- */
+
+/* maximum size of TRASH_OWNERS_XATTR; the last IDs of a very long ACL are omitted */
+#define OWNER_RECORD_SIZE      2048
+#define OWNER_LINE_PREFIX_SIZE 16
+#define FD_PATH_SIZE           32
+/* stored for a local ID to which several of the primary's IDs map; ":" cannot be a valid name */
+#define AMBIGUOUS_NAME ":"
+
+struct owner_record {
+        char text[OWNER_RECORD_SIZE];
+        struct id_map *id_map;
+        struct channel *channel;
+        int error;
+};
+
+/* Returns the /proc path of `fd`. A symbolic link is open with O_PATH, which fsetxattr() does not accept. */
+static const char *proc_fd_path(int fd, char path[static FD_PATH_SIZE])
+{
+        text_format(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
+        return path;
+}
+
+static size_t format_owner_line_prefix(const struct identity *i, char key[static OWNER_LINE_PREFIX_SIZE])
+{
+        return text_format(key, OWNER_LINE_PREFIX_SIZE, "%c %u ", i->is_group ? 'g' : 'u', i->id);
+}
+
+/* Looks up the user or group ID of `i` in `text`, the value of TRASH_OWNERS_XATTR, and sets `i->name`.
+ * Returns false if the ID is not listed. */
+static bool find_recorded_name(const char *text, struct identity *i)
+{
+        char key[OWNER_LINE_PREFIX_SIZE];
+        size_t n = format_owner_line_prefix(i, key);
+
+        for (const char *end; (end = strchr(text, '\n')); text = end + 1)
+                if (strncmp(text, key, n) == 0) {
+                        text_format(i->name, sizeof(i->name), "%.*s", (int)(end - text - (ptrdiff_t)n),
+                                    text + n);
+                        return true;
+                }
+        return false;
+}
+
+static uint32_t append_owner_name(void *user, bool is_group, uint32_t id)
+{
+        struct owner_record *r = user;
+        struct identity i = {.is_group = is_group, .id = id};
+        size_t used = strlen(r->text);
+        char key[OWNER_LINE_PREFIX_SIZE];
+
+        if (id == 0 || find_recorded_name(r->text, &i))
+                return id;
+        int error = id_map_reverse_lookup(r->id_map, &i);
+        const char *name = error == -ENOTUNIQ ? AMBIGUOUS_NAME : i.name;
+        if (error != -EAGAIN && used + format_owner_line_prefix(&i, key) + strlen(name) + 1 < sizeof(r->text))
+                text_format(r->text + used, sizeof(r->text) - used, "%s%s\n", key, name);
+        return id;
+}
+
+void trash_record_owners(struct id_map *replica, int fd, const struct item *is)
+{
+        struct owner_record r = {.id_map = replica};
+        char path[FD_PATH_SIZE];
+
+        id_map_visit_item_ids(is, append_owner_name, &r);
+        if (r.text[0])
+                (void)setxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, strlen(r.text), 0);
+        else
+                (void)removexattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR);
+}
+
+static uint32_t send_owner_name(void *user, bool is_group, uint32_t id)
+{
+        struct owner_record *r = user;
+        struct identity i = {.is_group = is_group, .id = id};
+
+        if (id == 0 || r->error)
+                return id;
+        if (!find_recorded_name(r->text, &i) && identity_find_name(&i, true) == IDENTITY_PENDING)
+                r->error = -EAGAIN;
+        else if (strcmp(i.name, AMBIGUOUS_NAME) == 0)
+                r->error = -ENOTUNIQ;
+        else
+                proto_send_owner_name(r->channel, &i);
+        return id;
+}
+
+int trash_send_owners(struct channel *w, int fd, const struct item *is)
+{
+        struct owner_record r = {.channel = w};
+        char path[FD_PATH_SIZE];
+
+        (void)getxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, sizeof(r.text) - 1);
+        id_map_visit_item_ids(is, send_owner_name, &r);
+        return r.error;
+}
+
+/* --- The records of dropped files --- */
+
+#define PREFIX            "dropped-"
+#define INCOMPLETE_SUFFIX ".incomplete"
+#define LOG_NAME_SIZE     48
+#define LOG_BYTES_MAX     (64 << 20) /* for all minutes together */
+
+static _Atomic uint64_t dropped_count;
+
+static int is_log(const struct dirent *e)
+{
+        return strncmp(e->d_name, PREFIX, strlen(PREFIX)) == 0;
+}
+
+static int64_t minute_end_ns(const char *log)
+{
+        char generation[TRASH_GENERATION_SIZE];
+
+        text_copy(generation, sizeof(generation), log + strlen(PREFIX));
+        return (trash_parse_generation_time(generation) + 60) * NS_PER_SECOND;
+}
+
+/* Replaces the log by an empty file, which fits on a full disk. */
+static void mark_incomplete(int trash, const char *log)
+{
+        char name[LOG_NAME_SIZE];
+
+        text_format(name, sizeof(name), "%s" INCOMPLETE_SUFFIX, log);
+        (void)unlinkat(trash, log, 0);
+        (void)mknodat(trash, name, S_IFREG | 0600, 0);
+}
+
+void trash_dropped_add(int trash, const char *path, int64_t deleted_ns, int64_t mtime)
+{
+        char log[LOG_NAME_SIZE] = PREFIX, record[ITEM_PATH_SIZE + 48];
+        size_t n = 1 + text_format(record, sizeof(record), "%lld %lld %s", (long long)deleted_ns,
+                                   (long long)mtime, path);
+
+        dropped_count++;
+        trash_format_generation(deleted_ns / NS_PER_SECOND, 0, log + strlen(PREFIX));
+        int fd = openat(trash, log, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        if (fd == -1 || write(fd, record, n) != (ssize_t)n)
+                mark_incomplete(trash, log);
+        if (fd != -1)
+                close(fd);
+}
+
+uint64_t trash_dropped_take_count(void)
+{
+        return atomic_exchange(&dropped_count, 0);
+}
+
+void trash_dropped_expire(int trash, int64_t until_ns)
+{
+        struct dirent **names = NULL;
+        int64_t bytes = 0;
+        struct stat st;
+
+        for (int i = scandirat(trash, ".", &names, is_log, alphasort); i-- > 0; free(names[i])) {
+                const char *log = names[i]->d_name;
+
+                if (minute_end_ns(log) <= until_ns)
+                        (void)unlinkat(trash, log, 0);
+                else if (fstatat(trash, log, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size > 0 &&
+                         (bytes += st.st_size) > LOG_BYTES_MAX)
+                        mark_incomplete(trash, log);
+        }
+        free(names);
+}
+
+static int read_log(int trash, const char *log, const char *top, trash_entry_fn *on_entry, void *user)
+{
+        int fd = openat(trash, log, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+        FILE *f = fd == -1 ? NULL : fdopen(fd, "r");
+        int error = f || errno == ENOENT ? 0 : -errno;
+        char *record = NULL, *end;
+        size_t size = 0;
+        bool more = f != NULL;
+
+        while (more && getdelim(&record, &size, '\0', f) > 0) {
+                struct trash_entry e = {.deleted_ns = strtoll(record, &end, 10)};
+
+                e.mtime = strtoll(end, &end, 10);
+                e.path = end + (*end == ' ');
+                more = !e.path[0] || !request_path_is_below(e.path, top) || on_entry(user, &e);
+        }
+        free(record);
+        if (f && ferror(f))
+                error = -EIO;
+        if (f)
+                fclose(f);
+        else if (fd != -1)
+                close(fd);
+        return error;
+}
+
+int trash_dropped_walk(int trash, const char *top, trash_entry_fn *on_entry, void *user)
+{
+        struct dirent **names = NULL;
+        int count = scandirat(trash, ".", &names, is_log, alphasort), error = count == -1 ? -errno : 0;
+
+        for (int i = 0; i < count; free(names[i++])) {
+                const char *log = names[i]->d_name;
+
+                if (strstr(log, INCOMPLETE_SUFFIX))
+                        (void)on_entry(user,
+                                       &(struct trash_entry){.path = "", .deleted_ns = minute_end_ns(log)});
+                else if (!error)
+                        error = read_log(trash, log, top, on_entry, user);
+        }
+        free(names);
+        return error;
 }
