@@ -37,13 +37,11 @@ struct mirror_main_state mirror_main;
 
 static _Noreturn __attribute__((format(printf, 1, 2))) void fatal_error(const char *format, ...)
 {
-        char why[1024];
         va_list args;
 
         va_start(args, format);
-        vsnprintf(why, sizeof(why), format, args);
+        log_line_va(LOG_LEVEL_ERROR, format, args);
         va_end(args);
-        log_error("%s", why);
         exit(EXIT_FAILURE);
 }
 
@@ -64,23 +62,13 @@ static size_t receive_from_core(char *text, size_t size, int flags)
         return n > 0 ? (size_t)n : 0;
 }
 
-/* Copies the next word of a space-separated list of names or addresses, and returns its length. */
-static size_t next_word(const char **at, char *word, size_t size)
-{
-        size_t n = strcspn(*at, " ");
-
-        text_format(word, size, "%.*s", (int)n, *at);
-        *at += n + ((*at)[n] != '\0');
-        return n;
-}
-
 /* Appends the addresses in the space-separated `list` to `to`, which has `count` of at most `max` entries.
  * Returns the new count. */
 static size_t parse_addresses(const char *list, struct ip *to, size_t count, size_t max)
 {
         char address[IP_TEXT_SIZE];
 
-        while (count < max && next_word(&list, address, sizeof(address)))
+        while (count < max && mirror_next_word(&list, address, sizeof(address)))
                 count += ip_parse(address, &to[count]) == 0;
         return count;
 }
@@ -129,7 +117,8 @@ static void load_receiver_keys(struct mirror_server_config *serve)
         const char *at = mirror_main.settings.receivers;
 
         for (struct external_receiver *g = serve->receivers;
-             serve->receiver_count < SERVER_RECEIVERS_MAX && next_word(&at, g->name, sizeof(g->name)); g++)
+             serve->receiver_count < SERVER_RECEIVERS_MAX && mirror_next_word(&at, g->name, sizeof(g->name));
+             g++)
                 mirror_derive_receiver_key(mirror_main.mirror.secret, mirror_main.settings.name, g->name,
                                            serve->secret[++serve->receiver_count].bytes);
 }
@@ -165,19 +154,6 @@ static void open_listeners(void)
                       NULL);
 }
 
-/* Creates the manifest's directory, which havend's other helpers also use. */
-static void make_manifest_directory(void)
-{
-        char place[sizeof(mirror_main.settings.manifest)];
-
-        text_copy(place, sizeof(place), mirror_main.settings.manifest);
-        char *slash = strrchr(place, '/');
-        if (!slash)
-                return;
-        *slash = '\0';
-        (void)mkdir(place, 0711);
-}
-
 static void init_mirror(void)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
@@ -207,7 +183,10 @@ static void init_mirror(void)
         memcpy(serve.secret[0].bytes, m->secret, sizeof(m->secret));
         load_receiver_keys(&serve);
         m->node_count = parse_addresses(mirror_main.settings.owners, m->nodes, 0, MIRROR_SOURCE_NODES_MAX);
-        make_manifest_directory();
+        /* havend's other helpers also use the manifest's directory. */
+        char directory[ITEM_PATH_SIZE];
+        (void)item_path_split(mirror_main.settings.manifest, directory);
+        (void)mkdir(directory, 0711);
         m->server = mirror_server_new(&serve);
         m->trash = trash_new(m->options.keep_deleted_ms, m->options.keep_deleted_size);
         m->deletions = deletions_new(m->trash, m->options.keep_deleted_ms);

@@ -8,9 +8,9 @@ mirror_ipc = declare_dependency(link_with: mirror_ipc_lib, dependencies: [base, 
 if sqlite.found() and zstd.found() and xxhash.found()
   mirror_lib = static_library(
     'mirror', 'backlog.c', 'mirror.c', 'problems.c', 'apply/apply.c', 'apply/files.c', 'apply/in_place.c', 'apply/install.c',
-    'apply/quarantine.c', 'apply/rename.c', 'apply/safety.c', 'apply/small_files.c',
+    'apply/rename.c', 'apply/safety.c', 'apply/small_files.c',
     'apply/stage.c', 'apply/symlink_order.c', 'apply/sync.c', 'fs/attributes.c',
-    'fs/cross_device.c', 'fs/id_map.c', 'fs/identity.c', 'fs/long_path.c', 'fs/sparse.c', 'fs/stale_mounts.c',
+    'fs/entry.c', 'fs/id_map.c', 'fs/identity.c', 'fs/long_path.c', 'fs/sparse.c', 'fs/stale_mounts.c',
     'fs/tree.c', 'fs/tree_metadata.c', 'fs/write_protect.c', 'integrity/checker.c',
     'integrity/damage.c', 'integrity/damage_filter.c', 'integrity/repair.c',
     'integrity/scrub.c', 'integrity/write_tracker.c', 'manifest/change_queue.c', 'manifest/hash.c',

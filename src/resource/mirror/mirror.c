@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,6 +19,23 @@
 int64_t mirror_now_ms(void)
 {
         return clock_now_ms(CLOCK_BOOTTIME);
+}
+
+int mirror_start_thread(void *(*run)(void *user), void *user)
+{
+        pthread_t thread;
+        int error = pthread_create(&thread, NULL, run, user);
+
+        return error ? -error : -pthread_detach(thread);
+}
+
+size_t mirror_next_word(const char **at, char *word, size_t size)
+{
+        size_t n = strcspn(*at, " ");
+
+        text_format(word, size, "%.*s", (int)n, *at);
+        *at += n + ((*at)[n] != '\0');
+        return n;
 }
 
 void mirror_stop_role(struct mirror *m)
@@ -32,8 +50,7 @@ void mirror_stop_role(struct mirror *m)
 void mirror_register_replica_socket(struct mirror *m, int fd)
 {
         pthread_mutex_lock(&m->lock);
-        if (m->replica_socket != -1)
-                close(m->replica_socket);
+        cleanup_close(&m->replica_socket);
         m->replica_socket = fd == -1 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
         if (m->replica_socket != -1 && atomic_load(&m->stop))
                 shutdown(m->replica_socket, SHUT_RDWR);
@@ -97,10 +114,7 @@ void mirror_wait_for_event(struct mirror *m, int ms)
 
 void mirror_wake_main_thread(struct mirror *m)
 {
-        uint64_t one = 1;
-
-        if (write(m->wakeup_fd, &one, sizeof(one)) == -1)
-                return; /* The eventfd is signaled already. */
+        (void)eventfd_write(m->wakeup_fd, 1);
 }
 
 void mirror_set_status_text(struct mirror *m, const char *format, ...)

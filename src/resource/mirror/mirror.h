@@ -107,6 +107,10 @@ struct mirror {
 
 /* Returns CLOCK_BOOTTIME in ms. */
 int64_t mirror_now_ms(void);
+/* Starts a detached thread. Returns 0 or a negative errno. */
+int mirror_start_thread(void *(*run)(void *user), void *user);
+/* Copies the next word of a space-separated list of names or addresses, and returns its length. */
+size_t mirror_next_word(const char **at, char *word, size_t size);
 /* Makes the primary or replica thread end as soon as possible, even if it is waiting for a primary that has
  * failed. */
 void mirror_stop_role(struct mirror *m);

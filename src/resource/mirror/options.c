@@ -37,16 +37,14 @@ json_t *mirror_options_to_json(const struct mirror_options *o)
 
 bool mirror_options_from_json(const json_t *json, struct mirror_options *ret)
 {
-        ret->scrub_ms = json_integer_value(json_object_get(json, "scrub_ms"));
-        ret->scrub_rate = json_integer_value(json_object_get(json, "scrub_rate"));
-        ret->keep_deleted_ms = json_integer_value(json_object_get(json, "keep_deleted_ms"));
-        ret->keep_deleted_size = json_integer_value(json_object_get(json, "keep_deleted_size"));
-        ret->on_change_delay_ms = json_integer_value(json_object_get(json, "on_change_delay_ms"));
-        ret->owners = json_is_true(json_object_get(json, "owners_by_name")) ? MIRROR_OWNERS_NAME
-                                                                            : MIRROR_OWNERS_NUMBER;
-        ret->security_attributes = json_is_true(json_object_get(json, "replicate_security"))
-                                           ? MIRROR_SECURITY_REPLICATE
-                                           : MIRROR_SECURITY_REPORT;
+        ret->scrub_ms = json_get_integer(json, "scrub_ms");
+        ret->scrub_rate = json_get_integer(json, "scrub_rate");
+        ret->keep_deleted_ms = json_get_integer(json, "keep_deleted_ms");
+        ret->keep_deleted_size = json_get_integer(json, "keep_deleted_size");
+        ret->on_change_delay_ms = json_get_integer(json, "on_change_delay_ms");
+        ret->owners = json_get_bool(json, "owners_by_name") ? MIRROR_OWNERS_NAME : MIRROR_OWNERS_NUMBER;
+        ret->security_attributes = json_get_bool(json, "replicate_security") ? MIRROR_SECURITY_REPLICATE
+                                                                             : MIRROR_SECURITY_REPORT;
         return json_copy_string(json, "exclude", ret->exclude, sizeof(ret->exclude)) &&
                json_copy_string(json, "on_change", ret->on_change, sizeof(ret->on_change));
 }

@@ -14,9 +14,8 @@ struct mirror_options {
         int64_t scrub_rate; /* bytes per second; 0 means no limit */
         int64_t keep_deleted_ms; /* how long deleted files stay in the trash; 0 means off */
         int64_t keep_deleted_size;
-        char on_change
-                /* absolute program path and arguments, each followed by a newline; "" for none */
-                [MIRROR_COMMAND_BYTES_MAX];
+        /* absolute program path and arguments, each followed by a newline; "" for none */
+        char on_change[MIRROR_COMMAND_BYTES_MAX];
         int64_t on_change_delay_ms;
         enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;

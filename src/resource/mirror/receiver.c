@@ -3,8 +3,11 @@
  * on a node, and reports the children's status to systemd. */
 #include "resource/mirror/main_internal.h"
 
+#include "base/child/process.h"
 #include "base/clock.h"
+#include "base/directory.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "config/parser/argv.h"
@@ -31,22 +34,11 @@
 
 #define RECEIVER_MIRRORS_MAX 16
 
-struct receiver_mirror {
-        char path[256];  /* the local directory */
-        char name[256];  /* the mirror's name in the cluster */
-        char secret[65]; /* this receiver's key for the mirror, in hexadecimal */
-        /* the addresses of the nodes, each followed by a space */
-        char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
-        char first_node_address[IP_TEXT_SIZE]; /* the first address in `owners` */
-        uint16_t port;
-        struct mirror_options options;
-};
-
 struct receiver_config {
         char receiver[64];
         char address[IP_TEXT_SIZE]; /* the address on which health checks can query the lag */
         size_t count;
-        struct receiver_mirror mirrors[RECEIVER_MIRRORS_MAX];
+        struct mirror_settings mirrors[RECEIVER_MIRRORS_MAX];
 };
 
 /* --- The configuration file ---
@@ -71,7 +63,7 @@ static const char *get_single_value(struct config_tree *t, const struct config_e
 }
 
 static void parse_node_addresses(struct config_tree *t, const struct config_entry *e,
-                                 struct receiver_mirror *to)
+                                 struct mirror_settings *to)
 {
         size_t n = 0;
         struct ip ip;
@@ -86,8 +78,6 @@ static void parse_node_addresses(struct config_tree *t, const struct config_entr
                 }
                 char text[IP_TEXT_SIZE];
                 ip_format(&ip, text);
-                if (i == 0)
-                        text_copy(to->first_node_address, sizeof(to->first_node_address), text);
                 n += text_format(to->owners + n, sizeof(to->owners) - n, "%s ", text);
         }
 }
@@ -139,7 +129,7 @@ static void parse_options(struct config_tree *t, const struct config_entry *sect
         argv_free(r.mirror.options.on_change);
 }
 
-static void parse_setting(struct config_tree *t, const struct config_entry *e, struct receiver_mirror *to)
+static void parse_setting(struct config_tree *t, const struct config_entry *e, struct mirror_settings *to)
 {
         if (strcmp(e->keyword, "owners") == 0) {
                 parse_node_addresses(t, e, to);
@@ -157,11 +147,8 @@ static void parse_setting(struct config_tree *t, const struct config_entry *e, s
                 else
                         text_copy(to->secret, sizeof(to->secret), text);
         } else if (strcmp(e->keyword, "port") == 0) {
-                char *end;
-                long port = strtol(text, &end, 10);
-                if (*end || port < 1 || port > 65535)
+                if (!number_parse_u16(text, &to->port) || to->port == 0)
                         config_error(t, e->place, "port: '%s' is not a valid port; use 1 to 65535", text);
-                to->port = (uint16_t)port;
         } else {
                 config_error(t, e->place,
                              "unknown setting '%s' in a mirror; see haven-mirror(8) for the valid settings",
@@ -172,14 +159,14 @@ static void parse_setting(struct config_tree *t, const struct config_entry *e, s
 static void parse_mirror_section(struct config_tree *t, const struct config_entry *e,
                                  struct receiver_config *f)
 {
-        struct receiver_mirror *to = &f->mirrors[f->count];
+        struct mirror_settings *to = &f->mirrors[f->count];
         const char *path = e->title ? e->title : "";
 
         if (f->count == RECEIVER_MIRRORS_MAX) {
                 config_error(t, e->place, "too many mirrors; the maximum is %d", RECEIVER_MIRRORS_MAX);
                 return;
         }
-        *to = (struct receiver_mirror){.port = 6694};
+        *to = (struct mirror_settings){.port = 6694};
         if (path[0] != '/' || path[1] == '\0' || !text_copy(to->path, sizeof(to->path), path) ||
             path[strlen(path) - 1] == '/')
                 config_error(
@@ -276,8 +263,8 @@ static const char usage[] =
 
 /* One child process. */
 struct mirror_child {
-        const struct receiver_mirror *config;
-        int socket; /* -1 if the child is not running */
+        const struct mirror_settings *config;
+        int socket; /* negative if the child is not running */
         pid_t pid;
         int64_t start_at; /* earliest time of the next start, in ms */
         char status_text[MIRROR_IPC_MESSAGE_MAX / 64];
@@ -315,21 +302,17 @@ static void notify_systemd(const char *text)
 static void send_initial_commands(struct mirror_child *k)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
-        const struct receiver_mirror *t = k->config;
-        struct mirror_settings s = {.port = t->port, .options = t->options};
+        const struct mirror_settings *t = k->config;
+        struct mirror_settings s = *t;
         struct mirror_desired_state w = {.goal = MIRROR_GOAL_REPLICA, .order = 1};
 
         /* The cluster name is used only in the extended attribute that identifies the mirrored directory
          * (mirror rule M1), so a placeholder suffices. The real cluster name is part of the mirror's name. */
         text_copy(s.cluster, sizeof(s.cluster), "-");
         text_copy(s.node, sizeof(s.node), self.file.receiver);
-        text_copy(s.path, sizeof(s.path), t->path);
-        text_copy(s.name, sizeof(s.name), t->name);
         text_format(s.manifest, sizeof(s.manifest), "%s/%08x", self.state_dir, text_hash(t->path));
         text_copy(s.address, sizeof(s.address), self.file.address);
-        text_copy(s.secret, sizeof(s.secret), t->secret);
-        text_copy(s.owners, sizeof(s.owners), t->owners);
-        text_copy(w.owner, sizeof(w.owner), t->first_node_address);
+        (void)mirror_next_word(&(const char *){t->owners}, w.owner, sizeof(w.owner));
         size_t n = mirror_settings_encode(&s, text, sizeof(text));
         (void)send(k->socket, text, n, MSG_NOSIGNAL);
         n = mirror_desired_state_encode(&w, text, sizeof(text));
@@ -338,7 +321,7 @@ static void send_initial_commands(struct mirror_child *k)
         explicit_bzero(&s, sizeof(s));
 }
 
-static _Noreturn void exec_mirror_child(int socket)
+static int exec_mirror_child(int socket, const void *user)
 {
         sigset_t none;
 
@@ -353,33 +336,20 @@ static _Noreturn void exec_mirror_child(int socket)
         else
                 dup2(socket, MIRROR_IPC_FD);
         execl("/proc/self/exe", "haven-mirror", (char *)NULL);
-        _exit(EXIT_FAILURE);
+        return EXIT_FAILURE;
 }
 
 static void start_child(struct mirror_child *k)
 {
-        int ends[2];
-
         k->start_at = clock_now_ms(CLOCK_BOOTTIME) + RESTART_DELAY_MS;
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == -1)
-                return;
-        k->pid = fork();
-        if (k->pid == 0)
-                exec_mirror_child(ends[1]);
-        close(ends[1]);
-        if (k->pid == -1) {
-                close(ends[0]);
-                return;
-        }
-        k->socket = ends[0];
-        send_initial_commands(k);
+        k->socket = child_fork_with_socket(exec_mirror_child, NULL, SOCK_SEQPACKET, &k->pid);
+        if (k->socket >= 0)
+                send_initial_commands(k);
 }
 
 static void stop_child(struct mirror_child *k)
 {
-        if (k->socket != -1)
-                close(k->socket);
-        k->socket = -1;
+        cleanup_close(&k->socket);
         for (int i = 0; k->pid > 0 && i < EXIT_POLLS_MAX && waitpid(k->pid, NULL, WNOHANG) == 0; i++)
                 usleep(100000);
         k->pid = 0;
@@ -434,7 +404,6 @@ static bool receive_child_status(struct mirror_child *k)
 
 static void on_signal(int number)
 {
-        (void)number;
         self.stopping = 1;
 }
 
@@ -446,7 +415,7 @@ static void supervise_children(const sigset_t *waiting)
         while (!self.stopping) {
                 for (size_t i = 0; i < self.file.count; i++) {
                         struct mirror_child *k = &self.children[i];
-                        if (k->socket == -1 && clock_now_ms(CLOCK_BOOTTIME) >= k->start_at)
+                        if (k->socket < 0 && clock_now_ms(CLOCK_BOOTTIME) >= k->start_at)
                                 start_child(k);
                         p[i] = (struct pollfd){.fd = k->socket, .events = POLLIN};
                 }
@@ -465,7 +434,6 @@ static void supervise_children(const sigset_t *waiting)
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        (void)user;
         config_print_error(stderr, file, line, text);
 }
 
@@ -508,7 +476,7 @@ int receiver_main(int argc, char **argv)
         }
         if (receiver_config_read(self.config, &self.file, on_config_error, NULL) < 0)
                 return 2;
-        if (mkdir(self.state_dir, 0700) == -1 && errno != EEXIST) {
+        if (directory_create(self.state_dir, 0700) < 0) {
                 log_error(
                         "cannot create the state directory %s: %s; run haven-mirror as root, or choose another directory with --state-dir",
                         self.state_dir, strerror(errno));

@@ -24,7 +24,7 @@
 
 bool apply_is_stop_requested(const struct applier *c)
 {
-        return c->stop && atomic_load(c->stop);
+        return c && c->stop && atomic_load(c->stop);
 }
 
 /* --- Recovery and timeline changes --- */

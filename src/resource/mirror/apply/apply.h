@@ -202,11 +202,10 @@ struct installed_file {
  *   rename.c    renamed files
  *   in_place.c  files that are changed in place
  *   install.c   moving files into and out of the tree, and the fate of the old files
- *   quarantine.c   moving old files into quarantine
  *   small_files.c   small new files, created while others are put into the tree
  *   sync.c    syncing to disk */
 
-/* Returns true if the work is to be aborted. */
+/* Returns true if the work is to be aborted. `c` may be NULL. */
 bool apply_is_stop_requested(const struct applier *c);
 /* Creates the file, directory or symbolic link described by `w` in the staging directory, using only local
  * data. Its name there is `number`. Returns 0, -ENOENT if only the primary has the content, or another
@@ -299,12 +298,6 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
 /* Moves `file` from the work area's subdirectory `part` into quarantine, where it is kept for the operator
  * under the name `path`. */
 void apply_quarantine_file(struct applier *c, enum work_dir part, const char *file, const char *path);
-/* Works like apply_quarantine_file() for `file` in the directory `from`, but returns 0 or a negative errno. Of
- * `c`, only `tree` must be set. */
-int apply_move_to_quarantine(struct applier *c, int from, const char *file, const char *path);
-/* Creates the directories that are needed to quarantine a file of the tree's directory `dir`. Returns 0, or a
- * negative errno if there is no space for them. */
-int apply_prepare_quarantine(struct applier *c, const char *dir);
 
 /* maximum number of files in a round, the portion of a batch of changes that is loaded into memory at once */
 #define ROUND_FILES_MAX 1024

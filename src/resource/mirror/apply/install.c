@@ -1,12 +1,14 @@
 /* Moves entries into and out of a replica's tree, and decides what happens to a replaced file (mirror rules
  * M12 to M14). The file is discarded, held back (kept until the primary knows whether the file was moved or
- * deleted), or quarantined (kept permanently, because it may have data that the primary never had; see
- * quarantine.c). */
+ * deleted), or quarantined (kept permanently, because it may have data that the primary never had). */
 #include "resource/mirror/apply/apply.h"
 
+#include "base/directory.h"
+#include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/apply/rename.h"
-#include "resource/mirror/fs/cross_device.h"
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"
 #include "resource/mirror/snapshot/sqlitedb.h"
@@ -20,49 +22,62 @@
 #include <string.h>
 #include <unistd.h>
 
-/* --- Repairs ---
- *
- * Prevents a repair on the primary from replacing a file that an application has begun to change (mirror rule
- * M27).
- *
- * No system call replaces a file only if it is unchanged. The old file is therefore examined after the
- * exchange, when no application can open it any more, and the exchange is undone if necessary. */
-
-/* Returns true if the file that a repair has just replaced still matches `c->expected`. The ctime is ignored,
- * because the rename has changed it. The function checks for writers before it reads the mtime, so that a
- * writer that finishes between the two checks is still detected. */
-static bool is_file_unchanged(const struct applier *c, int at, const char *name)
+/* Returns true if a process has the file open for writing. On a former primary, an application may still be
+ * running, and its later writes must not be lost. */
+static bool has_writer(int at, const char *file)
 {
-        const struct stat *expected = c->expected;
-        struct stat st;
+        auto_close int fd = tree_open_entry(at, file);
 
-        if (tree_stat(c->tree, at, name, &st) == -1 || !S_ISREG(st.st_mode))
-                return false;
-        int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (fd == -1)
-                return false;
-        bool same = !content_has_writer(fd) && tree_stat(c->tree, fd, "", &st) == 0 &&
-                    st.st_ino == expected->st_ino && st.st_size == expected->st_size &&
-                    item_timespec_ns(&st.st_mtim) == item_timespec_ns(&expected->st_mtim) &&
-                    st.st_mode == expected->st_mode && st.st_uid == expected->st_uid &&
-                    st.st_gid == expected->st_gid;
-        close(fd);
-        return same;
+        /* If the file cannot be opened, assume that it has a writer, unless it is a symbolic link. */
+        return fd < 0 ? fd != -ELOOP : content_has_writer(fd);
 }
 
-/* Checks that the file that a repair has just replaced was unchanged. The replacement is now `name` in the
- * directory `dir`, and the replaced file is `old` in the directory `at`. Returns 0 if the replaced file
- * matches `c->expected`, or if that is NULL. Otherwise exchanges the two files back and returns -ESTALE, or
- * another negative errno if that fails. During a repair, the caller quarantines the file that is then named
- * `old`, whatever the result. */
+/* Ignores the ctime, which a rename changes. */
+static bool has_same_status(const struct stat *a, const struct stat *b)
+{
+        return a->st_ino == b->st_ino && a->st_size == b->st_size && a->st_mode == b->st_mode &&
+               a->st_uid == b->st_uid && a->st_gid == b->st_gid &&
+               item_timespec_ns(&a->st_mtim) == item_timespec_ns(&b->st_mtim);
+}
+
+/* Keeps a repair from replacing a file that an application has begun to change (mirror rule M27). No system call
+ * replaces a file only if it is unchanged. The file is therefore examined after the exchange, as `old` in `at`,
+ * where no application can open it. If it differs from `c->expected`, the exchange is undone, and the result
+ * is -ESTALE. In either case, the caller quarantines the file that is then named `old`. */
 static int exchange_guard_verify(const struct applier *c, int at, const char *old, int dir, const char *name)
 {
-        if (!c->expected || is_file_unchanged(c, at, old))
+        struct stat st;
+
+        /* The status is read again after the test for writers, because one may have finished just before. */
+        if (!c->expected ||
+            (tree_stat(c->tree, at, old, &st) == 0 && S_ISREG(st.st_mode) && !has_writer(at, old) &&
+             tree_stat(c->tree, at, old, &st) == 0 && has_same_status(&st, c->expected)))
                 return 0;
         return renameat2(at, old, dir, name, RENAME_EXCHANGE) == -1 ? -errno : -ESTALE;
 }
 
 /* --- The fate of replaced files --- */
+
+void apply_quarantine_file(struct applier *c, enum work_dir part, const char *file, const char *path)
+{
+        int error = quarantine_add(c->tree, c->quarantine_dir, c->tree->work_fd[part], file, path);
+
+        /* There is nothing to quarantine: the file was removed before a crash, but the manifest lost the
+         * record of that removal. */
+        if (error == -ENOENT)
+                return;
+        /* The file cannot be quarantined under its original path. Use its numeric name from the work area
+         * instead, because the content matters more than the name. */
+        if (error)
+                error = quarantine_add(c->tree, c->quarantine_dir, c->tree->work_fd[part], file, file);
+        if (error)
+                log_error(
+                        "%s: cannot move %s/%s/%s into quarantine as %s: %s; the file is left in place; copy it elsewhere if you need its content",
+                        c->tree->path, c->tree->work_path, tree_work_dir_names[part], file, path,
+                        strerror(-error));
+        else
+                c->quarantined_count++;
+}
 
 static bool matches_manifest_row(const struct manifest_row *r, const struct stat *before,
                                  const struct stat *after)
@@ -71,24 +86,7 @@ static bool matches_manifest_row(const struct manifest_row *r, const struct stat
                 return false;
         if (S_ISLNK(after->st_mode))
                 return r->item.type == ITEM_SYMLINK;
-        /* The rename has changed the ctime, so `after` is compared by its other attributes. */
-        return apply_file_matches_manifest(r, before) && before->st_size == after->st_size &&
-               before->st_mode == after->st_mode && before->st_uid == after->st_uid &&
-               before->st_gid == after->st_gid &&
-               item_timespec_ns(&before->st_mtim) == item_timespec_ns(&after->st_mtim);
-}
-
-/* Returns true if a process has the file open for writing. On a former primary, an application may still be
- * running, and its later writes must not be lost. */
-static bool has_writer(int at, const char *file)
-{
-        int fd = openat(at, file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        /* If the file cannot be opened, assume that it has a writer, unless it is a symbolic link. */
-        bool written = fd == -1 ? errno != ELOOP : content_has_writer(fd);
-
-        if (fd != -1)
-                close(fd);
-        return written;
+        return apply_file_matches_manifest(r, before) && has_same_status(before, after);
 }
 
 /* Returns true if the primary has lost the version of the file that `old` describes, or a newer version of
@@ -144,7 +142,7 @@ static int check_quarantine_space(struct applier *c, const struct queued_change 
         if (old && (old->item.type == ITEM_DIRECTORY || apply_can_discard_old_file(c, path, old) ||
                     (w->item.type == ITEM_FILE && item_same_content(&old->item, &w->item))))
                 return 0;
-        return apply_prepare_quarantine(c, w->dir);
+        return quarantine_prepare(c->tree, c->quarantine_dir, w->dir);
 }
 
 static int remove_file(struct applier *c, int fd, const char *name, const char *path,
@@ -156,7 +154,7 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
 static bool remove_recursively(struct applier *c, int fd, const char *name, const char *path,
                                uint64_t published)
 {
-        int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        auto_close int own = tree_open_below(fd, name);
         char below[ITEM_PATH_SIZE];
         struct manifest_rows rows;
 
@@ -171,8 +169,6 @@ static bool remove_recursively(struct applier *c, int fd, const char *name, cons
                 manifest_delete(c->manifest, path, r->name);
         }
         manifest_rows_free(&rows);
-        if (own != -1)
-                close(own);
         return unlinkat(fd, name, AT_REMOVEDIR) == 0;
 }
 
@@ -280,7 +276,7 @@ static struct installed_file stat_installed_file(const struct applier *c, int fd
  * seen yet. */
 static bool has_local_only_entries(struct applier *c, const char *path)
 {
-        int fd = tree_open_directory(c->tree, path);
+        auto_close int fd = tree_open_directory(c->tree, path);
         char below[ITEM_PATH_SIZE];
         struct manifest_rows rows;
         struct stat st;
@@ -301,21 +297,17 @@ static bool has_local_only_entries(struct applier *c, const char *path)
                               (item_path_join(path, r->name, below) && has_local_only_entries(c, below));
         }
         manifest_rows_free(&rows);
-        if (fd >= 0)
-                close(fd);
         return own;
 }
 
 int apply_link_open_file(int fd, int at, const char *name)
 {
-        char own[32];
-
         if (linkat(fd, "", at, name, AT_EMPTY_PATH) == 0)
                 return 0;
         /* AT_EMPTY_PATH fails with ENOENT in a container that may not open files by handle. */
         if (errno != ENOENT)
                 return -errno;
-        text_format(own, sizeof(own), "/proc/self/fd/%d", fd);
+        const char *own = PATH_FORMAT("/proc/self/fd/%d", fd);
         return linkat(AT_FDCWD, own, at, name, AT_SYMLINK_FOLLOW) == -1 ? -errno : 0;
 }
 
@@ -333,7 +325,7 @@ static int link_staged_file(const struct applier *c, uint64_t number, int file, 
 }
 
 /* Works like dispose_old_entry() for an entry that is still `name` in the directory `fd` and cannot be
- * renamed into the work area (fs/cross_device.h). */
+ * renamed into the work area (fs/entry.h). */
 static int dispose_old_entry_cross_device(struct applier *c, int fd, const char *name, uint64_t number,
                                           const char *path, const struct manifest_row *old,
                                           const struct stat *before, const struct item *new,
@@ -348,10 +340,10 @@ static int dispose_old_entry_cross_device(struct applier *c, int fd, const char 
                 return -errno;
         if (S_ISDIR(original.st_mode) && remove_recursively(c, fd, name, path, published))
                 return 0;
-        int error = cross_device_move(fd, name, at, apply_work_file_name(number, file));
+        int error = entry_transfer(fd, name, at, apply_work_file_name(number, file), true);
         if (tree_stat(c->tree, at, file, &moved) == -1)
                 return error;
-        /* cross_device_move() made a copy with a new inode. If the original matched its manifest row, let
+        /* entry_transfer() made a copy with a new inode. If the original matched its manifest row, let
          * dispose_old_entry() treat the copy as matching too. */
         if (matches_manifest_row(old, before, &original))
                 row.inode = as_known.st_ino = moved.st_ino;
@@ -378,12 +370,9 @@ static bool try_link_to_existing_file(void *user, const char *dir, const struct 
 
         if (!item_equal(&r->item, &s->change->item) || r->stamp.timeline != s->change->stamp.timeline)
                 return true;
-        int at = tree_open_directory(s->applier->tree, dir);
-        if (at < 0)
-                return true;
-        s->linked = tree_stat(s->applier->tree, at, r->name, &st) == 0 &&
+        auto_close int at = tree_open_directory(s->applier->tree, dir);
+        s->linked = at >= 0 && tree_stat(s->applier->tree, at, r->name, &st) == 0 &&
                     apply_file_matches_manifest(r, &st) && linkat(at, r->name, s->fd, s->name, 0) == 0;
-        close(at);
         return !s->linked;
 }
 
@@ -430,8 +419,8 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
         if (w->item.hard_link_id)
                 manifest_find_by_hash(c->manifest, w->item.hash, try_link_to_existing_file, &s);
         int error = s.linked    ? 0
-                    : new != -1 ? cross_device_copy_file(new, fd, s.name)
-                                : cross_device_copy(at, file, fd, s.name);
+                    : new != -1 ? entry_copy_file(new, fd, s.name, UINT64_MAX)
+                                : entry_transfer(at, file, fd, s.name, false);
         if (error == -EEXIST)
                 return error;
         if (!error && (c->expected || renameat2(fd, s.name, fd, w->name, RENAME_NOREPLACE) == -1))
@@ -523,7 +512,7 @@ static int remove_sqlite_sidecars(struct applier *c, int fd, const struct queued
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
                         uint64_t published, struct installed_file *ret_placed)
 {
-        int fd = tree_open_directory(c->tree, w->dir);
+        auto_close int fd = tree_open_directory(c->tree, w->dir);
         char name[WORK_NAME_SIZE];
         struct manifest_row old;
 
@@ -546,7 +535,6 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         else
                 unlinkat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
                          w->item.type == ITEM_DIRECTORY ? AT_REMOVEDIR : 0);
-        close(fd);
         return error;
 }
 
@@ -557,7 +545,7 @@ static int move_to_swap_dir(struct applier *c, int fd, const char *name, const c
 
         if (renameat2(fd, name, at, file, RENAME_NOREPLACE) == 0)
                 return 0;
-        return errno == EXDEV ? cross_device_move(fd, name, at, file) : -errno;
+        return errno == EXDEV ? entry_transfer(fd, name, at, file, true) : -errno;
 }
 
 /* Removes a directory with its contents. Entries that did not come from a primary are quarantined. Returns
@@ -565,8 +553,6 @@ static int move_to_swap_dir(struct applier *c, int fd, const char *name, const c
 static int remove_directory(struct applier *c, int fd, const struct queued_change *w, const char *path,
                             uint64_t published)
 {
-        char file[WORK_NAME_SIZE];
-
         if (unlinkat(fd, w->name, AT_REMOVEDIR) == 0)
                 return 0;
         if (errno != ENOTEMPTY && errno != EEXIST)
@@ -575,15 +561,7 @@ static int remove_directory(struct applier *c, int fd, const struct queued_chang
                 return -EBUSY;
         if (c->disk_full) /* The remaining files may be waiting for space in the quarantine. */
                 return -ENOSPC;
-        uint64_t number = c->next_work_number++;
-        if (renameat2(fd, w->name, c->tree->work_fd[WORK_DIR_SWAP], apply_work_file_name(number, file),
-                      RENAME_NOREPLACE) == -1)
-                return errno == EXDEV ? dispose_old_entry_cross_device(c, fd, w->name, number, path, NULL,
-                                                                       &(struct stat){0}, NULL, published)
-                                      : -errno;
-        if (!remove_recursively(c, c->tree->work_fd[WORK_DIR_SWAP], file, path, published))
-                apply_quarantine_file(c, WORK_DIR_SWAP, file, path);
-        return 0;
+        return remove_file(c, fd, w->name, path, NULL, published);
 }
 
 static int remove_file(struct applier *c, int fd, const char *name, const char *path,
@@ -609,40 +587,26 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
  * returns true if a directory cannot be read. */
 static bool has_unreplicable_entries(struct applier *c, const char *path)
 {
-        char above[ITEM_PATH_SIZE], below[ITEM_PATH_SIZE];
-        const char *name = item_path_split(path, above);
-        int fd = tree_is_mount(c->tree, above, name) ? -1 : tree_open_directory(c->tree, path);
-        DIR *d = fd < 0 ? NULL : fdopendir(fd);
-        bool others = !d || detect_database_directory(fd, ".");
-        struct dirent *e;
+        auto_closedir DIR *d =
+                tree_is_mount(c->tree, "", path) ? NULL : tree_open_stream(c->tree->root, path);
+        bool others = !d || detect_database_directory(dirfd(d), ".");
+        char below[ITEM_PATH_SIZE];
 
-        while (!others && (e = readdir(d)) != NULL) {
-                if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
-                        continue;
+        for (const struct dirent *e; !others && (e = directory_next(d));)
                 others = e->d_type == DT_DIR ? !item_path_join(path, e->d_name, below) ||
                                                        has_unreplicable_entries(c, below)
                                              : e->d_type != DT_REG && e->d_type != DT_LNK;
-        }
-        if (d)
-                closedir(d);
-        else if (fd >= 0)
-                close(fd);
         return others;
 }
 
 /* Removes the empty directories below `name`, and then `name` itself if it is empty. */
 static bool remove_empty_directories(int at, const char *name)
 {
-        int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        DIR *d = fd == -1 ? NULL : fdopendir(fd);
+        auto_closedir DIR *d = tree_open_stream(at, name);
 
-        for (struct dirent *e; d && (e = readdir(d)) != NULL;)
-                if (e->d_type == DT_DIR && strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-                        (void)remove_empty_directories(fd, e->d_name);
-        if (d)
-                closedir(d);
-        else if (fd != -1)
-                close(fd);
+        for (const struct dirent *e; (e = directory_next(d));)
+                if (e->d_type == DT_DIR)
+                        (void)remove_empty_directories(dirfd(d), e->d_name);
         return unlinkat(at, name, AT_REMOVEDIR) == 0;
 }
 
@@ -680,7 +644,7 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
                 return 0;
         if (w->item.size == ITEM_VM_IMAGE_MARKER)
                 old.stamp = (struct version_stamp){0};
-        int fd = tree_open_directory(c->tree, w->dir);
+        auto_close int fd = tree_open_directory(c->tree, w->dir);
         path_set_add_dir(&c->modified_dirs, w->dir);
         if (fd < 0)
                 error = fd;
@@ -690,8 +654,6 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
                 error = remove_directory(c, fd, w, path, published);
         else if ((error = check_quarantine_space(c, w, path, &old)) == 0)
                 error = remove_file(c, fd, w->name, path, &old, published);
-        if (fd >= 0)
-                close(fd);
         if (!error && old.item.type == ITEM_DIRECTORY)
                 deletions_trash_directory(c, path, &old.item);
         manifest_row_destroy(&old);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/problems.h"
 
 #include <errno.h>
@@ -67,7 +68,8 @@ static bool has_same_xattrs(const struct item *a, const struct item *b)
 
 void attributes_ignore_local_labels(const struct item *published, struct item *is)
 {
-        struct item a = {0}, b = {0}, copy;
+        auto_item struct item a = {0}, b = {0};
+        struct item copy;
 
         if (published->type != is->type || has_same_xattrs(published, is))
                 return;
@@ -77,8 +79,6 @@ void attributes_ignore_local_labels(const struct item *published, struct item *i
                 is->extra = copy.extra;
                 is->extra_size = copy.extra_size;
         }
-        item_destroy(&a);
-        item_destroy(&b);
 }
 
 /* Returns true if the `n` bytes of attribute names from listxattr() include a security attribute, and updates
@@ -131,13 +131,12 @@ bool attributes_recheck(int fd, const char *dir, const char *name, const struct 
 
         if (!replicates && known->extra_size == 0)
                 return false;
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (file == -1)
+        auto_close int file = tree_open_entry(fd, name);
+        if (file < 0)
                 return false;
         *ret_item = *known;
         bool differs = tree_get_xattrs(file, &ret_item->extra, &ret_item->extra_size) == 0 &&
                        !has_same_xattrs(known, ret_item);
-        close(file);
         if (!differs)
                 item_destroy(ret_item);
         return differs;
@@ -167,17 +166,13 @@ void attributes_retry(int fd, const char *name, const struct item *published)
 {
         if (published->extra_size == 0 || (published->type != ITEM_FILE && published->type != ITEM_DIRECTORY))
                 return;
-        struct item is = {.type = published->type};
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (file == -1)
-                return;
-        if (tree_get_xattrs(file, &is.extra, &is.extra_size) == 0) {
+        auto_item struct item is = {.type = published->type};
+        auto_close int file = tree_open_entry(fd, name);
+        if (file >= 0 && tree_get_xattrs(file, &is.extra, &is.extra_size) == 0) {
                 attributes_ignore_local_labels(published, &is);
                 if (!has_same_xattrs(published, &is))
                         (void)tree_set_xattrs(file, published->extra, published->extra_size);
         }
-        item_destroy(&is);
-        close(file);
 }
 
 bool attributes_has_unreplicated(void)
@@ -209,19 +204,15 @@ void attributes_clear_immutable(const struct mirror_tree *t, const char *dir, co
 {
         char path[ITEM_PATH_SIZE];
         struct stat st;
-        int at = tree_open_directory(t, dir);
+        auto_close int at = tree_open_directory(t, dir);
 
         if (at < 0)
                 return;
         bool unlocked = clear_immutable_flags(at);
         bool has_flags = fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
                          (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode));
-        int fd = has_flags ? openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
-        if (fd != -1) {
-                unlocked |= clear_immutable_flags(fd);
-                close(fd);
-        }
-        close(at);
+        auto_close int fd = has_flags ? tree_open_entry(at, name) : -1;
+        unlocked |= fd >= 0 && clear_immutable_flags(fd);
         if (unlocked && item_path_join(dir, name, path))
                 log_warning(
                         "%s: removed the immutable or append-only flag from %s or its directory, because the primary has changed the file; no action is needed",

@@ -2,6 +2,8 @@
  * directory. */
 #include "resource/mirror/fs/private_mount.h"
 
+#include "base/cleanup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -12,26 +14,19 @@
 int private_mount_open(const char *path)
 {
         struct mount_attr writable = {.attr_clr = MOUNT_ATTR_RDONLY};
-        int fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+        auto_close int fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 
         if (fd == -1 && (errno == EPERM || errno == ENOSYS || errno == EINVAL))
                 return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1)
                 return -1;
         (void)mount_setattr(fd, "", AT_EMPTY_PATH, &writable, sizeof(writable));
-        int real = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        int error = errno;
-        close(fd);
-        errno = error;
-        return real;
+        return openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
 int mirror_set_command_xattr(const char *path, const char *word)
 {
-        int fd = private_mount_open(path); /* On a replica, the path itself is read-only. */
-        int error = fd == -1 || fsetxattr(fd, MIRROR_COMMAND_XATTR, word, strlen(word), 0) == -1 ? -errno : 0;
+        auto_close int fd = private_mount_open(path); /* On a replica, the path itself is read-only. */
 
-        if (fd != -1)
-                close(fd);
-        return error;
+        return fd == -1 || fsetxattr(fd, MIRROR_COMMAND_XATTR, word, strlen(word), 0) == -1 ? -errno : 0;
 }

@@ -5,12 +5,13 @@
 #include "base/child/run.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/system/mount_table.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -35,7 +36,8 @@ struct unit_paths {
         char read_only[PATH_MAX];
 };
 
-#define PROPERTY_SIZE 8192
+#define PROPERTY_SIZE               8192
+#define PATH_FOR_PROCESS(pid, path) PATH_FORMAT("/proc/%d/root%s", pid, path)
 
 struct service {
         int pid;
@@ -43,29 +45,20 @@ struct service {
         struct unit_paths *result;
 };
 
-static const char *path_in_process_root(int pid, const char *path, char ret_path[static PATH_MAX])
-{
-        text_format(ret_path, PATH_MAX, "/proc/%d/root%s", pid, path);
-        return ret_path;
-}
-
 /* Returns true if `path` is on a read-only mount in the mount namespace of the process `pid`. */
 static bool is_read_only_for(int pid, const char *path)
 {
-        char seen[PATH_MAX];
         struct statvfs fs;
 
-        return statvfs(path_in_process_root(pid, path, seen), &fs) == 0 && fs.f_flag & ST_RDONLY;
+        return statvfs(PATH_FOR_PROCESS(pid, path), &fs) == 0 && fs.f_flag & ST_RDONLY;
 }
 
 static bool find_systemd_unit_of_process(int pid, char unit[static UNIT_NAME_SIZE])
 {
         static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
-        char path[64], text[4096];
+        char text[4096];
 
-        text_format(path, sizeof(path), "/proc/%d/cgroup", pid);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(PATH_FORMAT("/proc/%d/cgroup", pid), text, sizeof(text));
         const char *end = strstr(text, ".service"), *start = end;
         while (start && start > text && strchr(allowed, start[-1]))
                 start--;
@@ -108,31 +101,28 @@ static bool is_same_path(const char *a, const char *b)
 {
         struct stat x, y;
 
-        return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+        return stat(a, &x) == 0 && stat(b, &y) == 0 && tree_is_same_file(&x, &y);
 }
 
 /* Returns true if the process is in the mount namespace of its systemd unit's main process. `systemctl bind`
  * affects only that namespace. */
 static bool shares_main_process_namespace(const struct service *s)
 {
-        char pid[PROPERTY_SIZE], own[64], of_main[64];
+        char pid[PROPERTY_SIZE];
 
-        if (!read_systemd_unit_property(s, "MainPID", pid))
-                return false;
-        text_format(own, sizeof(own), "/proc/%d/ns/mnt", s->pid);
-        text_format(of_main, sizeof(of_main), "/proc/%.16s/ns/mnt", pid);
-        return is_same_path(own, of_main);
+        return read_systemd_unit_property(s, "MainPID", pid) &&
+               is_same_path(PATH_FORMAT("/proc/%d/ns/mnt", s->pid), PATH_FORMAT("/proc/%.16s/ns/mnt", pid));
 }
 
 static bool is_declared_read_only(const struct service *s, const char *target)
 {
-        char paths[PROPERTY_SIZE], seen[PATH_MAX], other[PATH_MAX], *rest;
+        char paths[PROPERTY_SIZE], *rest;
 
         if (!read_systemd_unit_property(s, "ReadOnlyPaths", paths))
                 return true;
         for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
-                if (is_same_path(path_in_process_root(s->pid, target, seen),
-                                 path_in_process_root(s->pid, path + strspn(path, "-+"), other)))
+                if (is_same_path(PATH_FOR_PROCESS(s->pid, target),
+                                 PATH_FOR_PROCESS(s->pid, path + strspn(path, "-+"))))
                         return true;
         return false;
 }
@@ -144,18 +134,15 @@ static bool would_lift_restriction(const struct service *s, const char *source, 
 {
         struct statvfs own, seen;
         struct mount_table t;
-        char path[PATH_MAX];
         bool below = false;
 
-        if (statvfs(source, &own) == -1 || statvfs(path_in_process_root(s->pid, target, path), &seen) == -1 ||
+        if (statvfs(source, &own) == -1 || statvfs(PATH_FOR_PROCESS(s->pid, target), &seen) == -1 ||
             seen.f_flag & ~own.f_flag & ST_NOEXEC)
                 return true;
-        text_format(path, sizeof(path), "/proc/%d/mountinfo", s->pid);
-        if (mount_table_read(path, &t) < 0)
+        if (mount_table_read(PATH_FORMAT("/proc/%d/mountinfo", s->pid), &t) < 0)
                 return true;
         for (size_t i = 0; i < t.count; i++)
-                below |= mount_path_is_within(t.entry[i].point, target) &&
-                         strcmp(t.entry[i].point, target) != 0;
+                below |= path_is_within(t.entry[i].point, target) && strcmp(t.entry[i].point, target) != 0;
         mount_table_free(&t);
         return below;
 }
@@ -176,12 +163,12 @@ static void rebind_path(const struct service *s, const char *source, const char 
  * service sees `path`, or NULL if that is the same path. */
 static void restore_path_write_access(const struct service *s, const char *path, const char *target)
 {
-        char source[PATH_MAX], seen[PATH_MAX];
+        char source[PATH_MAX];
 
-        if (!realpath(path + strspn(path, "-+"), source) || !mount_path_is_within(source, s->tree))
+        if (!realpath(path + strspn(path, "-+"), source) || !path_is_within(source, s->tree))
                 return;
         target = target ? target : source;
-        if (!is_same_path(source, path_in_process_root(s->pid, target, seen)))
+        if (!is_same_path(source, PATH_FOR_PROCESS(s->pid, target)))
                 return;
         s->result->declared = true;
         if (!is_read_only_for(s->pid, target) || is_declared_read_only(s, target))
@@ -252,21 +239,16 @@ static bool is_in_tree(const struct process_search *s, int pid, const char *poin
 {
         _Alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
         struct file_handle *handle = (struct file_handle *)buffer;
-        char path[PATH_MAX], link[32];
+        char path[PATH_MAX];
         int mount;
 
         handle->handle_bytes = MAX_HANDLE_SZ;
-        text_format(path, sizeof(path), "/proc/%d/root%s", pid, point);
-        int fd = name_to_handle_at(AT_FDCWD, path, handle, &mount, 0) == 0
-                         ? open_by_handle_at(s->root, handle, O_PATH | O_CLOEXEC)
-                         : -1;
-        if (fd == -1)
+        if (name_to_handle_at(AT_FDCWD, PATH_FOR_PROCESS(pid, point), handle, &mount, 0) == -1)
                 return false;
-        text_format(link, sizeof(link), "/proc/self/fd/%d", fd);
-        ssize_t n = readlink(link, path, sizeof(path) - 1);
-        close(fd);
+        auto_close int fd = open_by_handle_at(s->root, handle, O_PATH | O_CLOEXEC);
+        ssize_t n = fd == -1 ? 0 : readlink(PATH_FORMAT("/proc/self/fd/%d", fd), path, sizeof(path) - 1);
         path[n > 0 ? n : 0] = '\0';
-        return mount_path_is_within(path, s->path);
+        return path_is_within(path, s->path);
 }
 
 /* Returns true if the process has a copy of the read-only mount that protected the mirrored directory while
@@ -274,10 +256,8 @@ static bool is_in_tree(const struct process_search *s, int pid, const char *poin
 static bool has_stale_read_only_mount(struct process_search *s, int pid, bool elsewhere)
 {
         struct mount_table t;
-        char path[64];
 
-        text_format(path, sizeof(path), "/proc/%d/mountinfo", pid);
-        if (mount_table_read(path, &t) < 0)
+        if (mount_table_read(PATH_FORMAT("/proc/%d/mountinfo", pid), &t) < 0)
                 return false;
         for (size_t i = 0; i < t.count && !s->cause[0]; i++) {
                 const struct mount_entry *e = &t.entry[i];
@@ -312,11 +292,6 @@ static bool is_read_only_after_repair(struct process_search *s, int pid)
         return s->cause[0] || has_stale_read_only_mount(s, pid, paths.declared);
 }
 
-static bool is_same_file(const struct stat *a, const struct stat *b)
-{
-        return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
-}
-
 /* Returns true if the process's working directory is in a detached mount of the tree. Such a mount has no
  * parent directory, so walking up ends at the mirrored directory. */
 static bool has_detached_cwd(struct process_search *s, int pid)
@@ -335,10 +310,10 @@ static bool has_detached_cwd(struct process_search *s, int pid)
                 n += text_format(path + n, sizeof(path) - n, "/..");
                 if (stat(path, &above) == -1)
                         return false;
-                if (is_same_file(&here, &above))
+                if (tree_is_same_file(&here, &above))
                         break;
         }
-        if (is_same_file(&here, &s->root_stat))
+        if (tree_is_same_file(&here, &s->root_stat))
                 text_copy(
                         s->cause, sizeof(s->cause),
                         "has its working directory in a mount that was removed, so it cannot determine its current directory (getcwd fails)");
@@ -347,11 +322,9 @@ static bool has_detached_cwd(struct process_search *s, int pid)
 
 static bool is_new_namespace(struct process_search *s, int pid)
 {
-        char path[64];
         struct stat st;
 
-        text_format(path, sizeof(path), "/proc/%d/ns/mnt", pid);
-        if (stat(path, &st) == -1)
+        if (stat(PATH_FORMAT("/proc/%d/ns/mnt", pid), &st) == -1)
                 return false;
         for (size_t i = 0; i < s->count; i++)
                 if (s->examined[i] == st.st_ino)
@@ -363,16 +336,14 @@ static bool is_new_namespace(struct process_search *s, int pid)
 
 static void check_process_for_stale_mount(struct process_search *s, int pid)
 {
-        char path[64], name[32];
+        char name[32];
 
         s->cause[0] = '\0';
         bool stranded =
                 (is_new_namespace(s, pid) && is_read_only_after_repair(s, pid)) || has_detached_cwd(s, pid);
         if (!stranded || search_state.cause[0])
                 return;
-        text_format(path, sizeof(path), "/proc/%d/comm", pid);
-        ssize_t n = file_read(path, name, sizeof(name) - 1);
-        name[n > 0 ? n - 1 : 0] = '\0';
+        (void)proc_read_name(pid, name, sizeof(name));
         text_format(search_state.cause, sizeof(search_state.cause),
                     "%s (PID %d), which started while this node was a replica, %s", name, pid, s->cause);
 }
@@ -400,17 +371,13 @@ static void *search_processes(void *user)
         struct process_search s = {.root = open(search_state.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
         bool ready = s.root != -1 && realpath(search_state.path, s.path) &&
                      fstat(s.root, &s.root_stat) == 0 && find_mirrored_directory_mount(&s);
-        DIR *d = ready ? opendir("/proc") : NULL;
+        auto_closedir DIR *d = ready ? opendir("/proc") : NULL;
 
         search_state.cause[0] = '\0';
         search_state.complete = d != NULL;
-        for (const struct dirent *e; d && (e = readdir(d));)
-                if (isdigit((unsigned char)e->d_name[0]))
-                        check_process_for_stale_mount(&s, atoi(e->d_name));
-        if (d)
-                closedir(d);
-        if (s.root != -1)
-                close(s.root);
+        for (pid_t pid; (pid = proc_next_pid(d));)
+                check_process_for_stale_mount(&s, pid);
+        cleanup_close(&s.root);
         atomic_store(&search_state.done, true);
         return NULL;
 }

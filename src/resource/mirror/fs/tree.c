@@ -2,20 +2,24 @@
  * attributes. */
 #include "resource/mirror/fs/tree.h"
 
+#include "base/array.h"
+#include "base/directory.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/fs/attributes.h"
-#include "resource/mirror/fs/cross_device.h"
 #include "resource/mirror/fs/private_mount.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
@@ -34,20 +38,17 @@ const char *const tree_work_dir_names[WORK_DIR_COUNT] = {"new", "swap", "held", 
  * cache. */
 static bool has_journal(int fd)
 {
-        char path[PATH_MAX], disk[PATH_MAX];
+        char disk[PATH_MAX];
         struct stat st;
 
         if (fstat(fd, &st) == -1)
                 return false;
-        text_format(path, sizeof(path), "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
-        ssize_t n = readlink(path, disk, sizeof(disk) - 1);
+        ssize_t n = readlink(PATH_FORMAT("/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev)), disk,
+                             sizeof(disk) - 1);
         disk[n > 0 ? n : 0] = '\0';
         const char *name = strrchr(disk, '/');
-        if (!name)
-                return false;
         /* An internal journal is stored in inode 8. */
-        text_format(path, sizeof(path), "/proc/fs/jbd2%s-8", name);
-        return access(path, F_OK) == 0;
+        return name && access(PATH_FORMAT("/proc/fs/jbd2%s-8", name), F_OK) == 0;
 }
 
 /* Returns true if the file system of `fd` gives this guarantee: once a file's data has been written out, a
@@ -64,78 +65,78 @@ static bool write_order_is_preserved(int fd)
 
 /* --- Opening --- */
 
-static bool is_same_file(int a, int b)
+bool tree_is_same_file(const struct stat *a, const struct stat *b)
 {
-        struct stat x, y;
-
-        return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
-}
-
-/* Opens the root through a private mount of its parent, and returns the parent's descriptor. Returns -1 if
- * that does not lead to the directory `seen`, for example because the root is a mount point. */
-static int open_root_via_parent(const char *path, const char *name, int seen, int *ret_root)
-{
-        char above[ITEM_PATH_SIZE];
-
-        text_format(above, sizeof(above), "%.*s", (int)(name - path), path);
-        int parent = private_mount_open(above);
-        int root = parent == -1 ? -1 : openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        if (root != -1 && is_same_file(root, seen)) {
-                *ret_root = root;
-                return parent;
-        }
-        if (root != -1)
-                close(root);
-        if (parent != -1)
-                close(parent);
-        return -1;
+        return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
 static int make_directory(int at, const char *name)
 {
-        if (mkdirat(at, name, 0700) == -1 && errno != EEXIST)
-                return -errno;
-        int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        return fd == -1 ? -errno : fd;
+        return at < 0                                             ? at
+               : mkdirat(at, name, 0700) == -1 && errno != EEXIST ? -errno
+                                                                  : tree_open_below(at, name);
 }
 
-/* Creates and opens the work area in `at`, which is not closed. */
-static int create_work_dirs(struct mirror_tree *t, int at, const char *name)
+/* Copies the quota project ID of the directory `like` to the directory `dir`, so that new files get the same
+ * ID in both. */
+static void copy_project_id(int like, int dir)
 {
-        int work = make_directory(at, TREE_WORK_AREA_NAME), own = -1, error = 0;
+        struct fsxattr wanted, own;
 
-        if (work < 0)
-                return work;
-        own = name ? make_directory(work, name) : dup(work);
-        for (int i = 0; i < WORK_DIR_COUNT && own >= 0 && !error; i++) {
-                t->work_fd[i] = make_directory(own, tree_work_dir_names[i]);
-                error = t->work_fd[i] < 0 ? t->work_fd[i] : 0;
+        if (ioctl(like, FS_IOC_FSGETXATTR, &wanted) == -1 || !(wanted.fsx_xflags & FS_XFLAG_PROJINHERIT) ||
+            ioctl(dir, FS_IOC_FSGETXATTR, &own) == -1)
+                return;
+        own.fsx_projid = wanted.fsx_projid;
+        own.fsx_xflags |= FS_XFLAG_PROJINHERIT;
+        (void)ioctl(dir, FS_IOC_FSSETXATTR, &own);
+}
+
+/* Creates the work area, and opens it as `work_fd`. Descriptors that are open in `t` keep their numbers. */
+static int create_work_dirs(const struct mirror_tree *t, int work_fd[static WORK_DIR_COUNT])
+{
+        auto_close int at = openat(t->root, t->work_area_inside ? "." : "..", O_PATH | O_CLOEXEC);
+        auto_close int work = at == -1 ? -errno : make_directory(at, TREE_WORK_AREA_NAME);
+        auto_close int own = make_directory(work, t->work_area_inside ? "." : strrchr(t->path, '/') + 1);
+
+        for (int i = 0; i < WORK_DIR_COUNT; i++) {
+                auto_close int fd = make_directory(own, tree_work_dir_names[i]);
+
+                if (fd < 0)
+                        return fd;
+                work_fd[i] = t->work_fd[i] < 0 ? take_fd(&fd) : dup3(fd, t->work_fd[i], O_CLOEXEC);
+                if (work_fd[i] == -1)
+                        return -errno;
         }
-        close(work);
-        if (own < 0)
-                return own;
-        close(own);
-        if (!error)
-                cross_device_copy_project_id(t->root, t->work_fd[WORK_DIR_STAGING]);
-        return error;
+        copy_project_id(t->root, work_fd[WORK_DIR_STAGING]);
+        return 0;
 }
 
-/* Returns true if both descriptors have the same device number. Each btrfs subvolume has its own number, and
- * files cannot be renamed between subvolumes. */
-static bool is_same_device(int a, int b)
+/* Opens the root through a private mount of its parent. If that does not lead to the directory `seen`, for
+ * example because the root is a mount point, the root gets a private mount of its own. */
+static int open_root(struct mirror_tree *t, const char *name, const struct stat *seen)
 {
-        struct stat x, y;
+        auto_close int parent = private_mount_open(PATH_FORMAT("%.*s", (int)(name - t->path), t->path));
+        auto_close int root = tree_open_below(parent, name);
+        struct stat st;
 
-        return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev;
+        t->is_mount = root < 0 || fstat(root, &st) == -1 || !tree_is_same_file(&st, seen);
+        /* Each btrfs subvolume has its own device number, and files cannot be renamed between subvolumes. */
+        t->work_area_inside = t->is_mount || fstat(parent, &st) == -1 || st.st_dev != seen->st_dev;
+        t->root = t->is_mount ? private_mount_open(t->path) : take_fd(&root);
+        t->device = seen->st_dev;
+        if (t->root == -1 || fstat(t->root, &st) == -1)
+                return -errno;
+        return tree_is_same_file(&st, seen) ? 0 : -ESTALE;
 }
 
 int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TREE_ERROR_SIZE])
 {
         struct mirror_tree t = TREE_CLOSED;
-        const char *name = strrchr(path, '/') + 1;
-        int seen = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), parent = -1, error;
+        auto_close int seen = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        struct stat st;
+        int error;
 
-        if (seen == -1) {
+        if (seen == -1 || fstat(seen, &st) == -1) {
                 error = -errno;
                 text_format(why, TREE_ERROR_SIZE,
                             "cannot open %s: %s; the mirrored directory must exist on this server", path,
@@ -143,28 +144,15 @@ int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TR
                 return error;
         }
         text_copy(t.path, sizeof(t.path), path);
-        parent = open_root_via_parent(path, name, seen, &t.root);
-        t.is_mount = parent == -1;
-        t.work_area_inside = t.is_mount || !is_same_device(parent, t.root);
-        if (t.is_mount)
-                t.root = private_mount_open(path);
-        error = t.root == -1                  ? -errno
-                : !is_same_file(t.root, seen) ? -ESTALE
-                : t.work_area_inside          ? create_work_dirs(&t, t.root, NULL)
-                                              : create_work_dirs(&t, parent, name);
-        struct stat st = {0};
-        if (!error && fstat(t.root, &st) == -1)
-                error = -errno;
-        t.device = st.st_dev;
+        const char *name = strrchr(t.path, '/') + 1;
+        error = open_root(&t, name, &st);
+        error = error ? error : create_work_dirs(&t, t.work_fd);
         t.has_ordered_writes = !error && write_order_is_preserved(t.root);
         if (t.work_area_inside)
                 text_format(t.work_path, sizeof(t.work_path), "%s/%s", path, TREE_WORK_AREA_NAME);
         else
-                text_format(t.work_path, sizeof(t.work_path), "%.*s%s/%s", (int)(name - path), path,
+                text_format(t.work_path, sizeof(t.work_path), "%.*s%s/%s", (int)(name - t.path), path,
                             TREE_WORK_AREA_NAME, name);
-        close(seen);
-        if (parent != -1)
-                close(parent);
         if (error) {
                 text_format(
                         why, TREE_ERROR_SIZE,
@@ -180,10 +168,8 @@ int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TR
 void tree_close(struct mirror_tree *t)
 {
         for (int i = 0; i < WORK_DIR_COUNT; i++)
-                if (t->work_fd[i] >= 0)
-                        close(t->work_fd[i]);
-        if (t->root >= 0)
-                close(t->root);
+                cleanup_close(&t->work_fd[i]);
+        cleanup_close(&t->root);
         *t = TREE_CLOSED;
 }
 
@@ -199,19 +185,7 @@ bool tree_has_work_area(const struct mirror_tree *t)
 
 int tree_restore_work_area(const struct mirror_tree *t)
 {
-        struct mirror_tree fresh = TREE_CLOSED;
-        int at = openat(t->root, t->work_area_inside ? "." : "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-        if (at == -1)
-                return -errno;
-        fresh.root = t->root;
-        int error = create_work_dirs(&fresh, at, t->work_area_inside ? NULL : strrchr(t->path, '/') + 1);
-        for (int i = 0; i < WORK_DIR_COUNT && !error; i++)
-                error = dup3(fresh.work_fd[i], t->work_fd[i], O_CLOEXEC) == -1 ? -errno : 0;
-        fresh.root = -1;
-        tree_close(&fresh);
-        close(at);
-        return error;
+        return create_work_dirs(t, (int[WORK_DIR_COUNT]){0});
 }
 
 /* stat() is answered from the cache of a failed file system. Reading an attribute is not, and removing one
@@ -229,8 +203,7 @@ bool tree_is_available(const struct mirror_tree *t)
 {
         struct stat here, root;
 
-        return stat(t->path, &here) == 0 && fstat(t->root, &root) == 0 && here.st_dev == root.st_dev &&
-               here.st_ino == root.st_ino;
+        return stat(t->path, &here) == 0 && fstat(t->root, &root) == 0 && tree_is_same_file(&here, &root);
 }
 
 bool tree_is_replaced(const struct mirror_tree *t)
@@ -243,18 +216,54 @@ bool tree_is_replaced(const struct mirror_tree *t)
 
 /* --- Access to the tree --- */
 
-int tree_open_path(const struct mirror_tree *t, const char *path, int flags)
+static int open_beneath(int at, const char *path, int flags)
 {
         struct open_how how = {.flags = (unsigned)flags | O_CLOEXEC,
                                .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
-        long fd = syscall(SYS_openat2, t->root, path, &how, sizeof(how));
+        long fd = syscall(SYS_openat2, at, path, &how, sizeof(how));
 
         return fd == -1 ? -errno : (int)fd;
+}
+
+int tree_open_path(const struct mirror_tree *t, const char *path, int flags)
+{
+        return open_beneath(t->root, path, flags);
 }
 
 int tree_open_directory(const struct mirror_tree *t, const char *dir)
 {
         return tree_open_path(t, dir[0] ? dir : ".", O_RDONLY | O_DIRECTORY);
+}
+
+int tree_open_below(int at, const char *dir)
+{
+        return at < 0 ? at : open_beneath(at, dir[0] ? dir : ".", O_RDONLY | O_DIRECTORY);
+}
+
+int tree_open_parent(int at, const char *path, const char **ret_name)
+{
+        char dir[ITEM_PATH_SIZE];
+
+        *ret_name = item_path_split(path, dir);
+        return item_path_is_valid(dir, *ret_name) ? tree_open_below(at, dir) : -EINVAL;
+}
+
+DIR *tree_open_stream(int at, const char *dir)
+{
+        int fd = tree_open_below(at, dir);
+        DIR *stream = fd < 0 ? NULL : fdopendir(fd);
+
+        if (!stream)
+                cleanup_close(&fd);
+        return stream;
+}
+
+int tree_open_entry(int at, const char *name)
+{
+        if (at < 0)
+                return at;
+        int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        return fd == -1 ? -errno : fd;
 }
 
 /* Calls fstat() and makes `st_ino` unique within the tree. A btrfs subvolume is identified by its file system
@@ -287,42 +296,25 @@ int tree_stat(const struct mirror_tree *t, int fd, const char *name, struct stat
                 return -1;
         if (ret_stat->st_dev == t->device)
                 return 0;
-        int own = openat(fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        if (own == -1)
-                return -1;
-        int result = fstat_unique_inode(t, own, ret_stat), error = errno;
-        close(own);
-        errno = error;
-        return result;
+        auto_close int own = openat(fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        return own == -1 ? -1 : fstat_unique_inode(t, own, ret_stat);
 }
 
 bool tree_is_reserved_path(const char *dir, const char *name)
 {
-        static const char *const own[] = {TREE_WORK_AREA_NAME, "lost+found"};
         const char *top = dir[0] ? dir : name;
-        size_t n = strcspn(top, "/");
 
-        for (size_t i = 0; i < ARRAY_SIZE(own); i++)
-                if (strlen(own[i]) == n && memcmp(top, own[i], n) == 0)
-                        return true;
-        return false;
+        return path_is_within(top, TREE_WORK_AREA_NAME) || path_is_within(top, "lost+found");
 }
 
 bool tree_is_empty(const struct mirror_tree *t)
 {
-        int own = openat(t->root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        DIR *d = own == -1 ? NULL : fdopendir(own);
-        bool empty = d != NULL;
+        auto_closedir DIR *d = tree_open_stream(t->root, "");
 
-        for (struct dirent *e; errno = 0, empty && (e = readdir(d));)
-                empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
-                        tree_is_reserved_path("", e->d_name);
-        empty = empty && errno == 0;
-        if (d)
-                closedir(d);
-        else if (own != -1)
-                close(own);
-        return empty;
+        for (const struct dirent *e; errno = 0, (e = directory_next(d));)
+                if (!tree_is_reserved_path("", e->d_name))
+                        return false;
+        return d && errno == 0;
 }
 
 bool tree_is_mount(const struct mirror_tree *t, const char *dir, const char *name)
@@ -357,11 +349,8 @@ enum tree_command tree_consume_operator_command(const char *path)
 
         if (n <= 0)
                 return TREE_COMMAND_NONE;
-        int fd = private_mount_open(path); /* The path itself may be read-only. */
-        bool taken = fd != -1 && fremovexattr(fd, MIRROR_COMMAND_XATTR) == 0;
-        if (fd != -1)
-                close(fd);
-        if (!taken)
+        auto_close int fd = private_mount_open(path); /* The path itself may be read-only. */
+        if (fd == -1 || fremovexattr(fd, MIRROR_COMMAND_XATTR) == -1)
                 return TREE_COMMAND_NONE;
         word[n] = '\0';
         return strcmp(word, "new") == 0    ? TREE_COMMAND_NEW_DISK
@@ -474,24 +463,19 @@ static void remove_unlisted_xattrs(int fd, const uint8_t *extra, size_t size)
 
 int tree_set_xattrs(int fd, const uint8_t *extra, size_t size)
 {
+        struct tree_xattr a;
         int error = 0;
 
         remove_unlisted_xattrs(fd, extra, size);
         for (size_t at = 0; at < size;) {
-                const char *name = (const char *)extra + at;
-                size_t n = strnlen(name, size - at) + 1;
-                if (at + n + 2 > size)
+                if (!tree_next_xattr(extra, size, &at, &a) ||
+                    (!is_replicated_xattr(a.name) && !attributes_is_security(a.name)))
                         return -EBADMSG;
-                size_t length = (size_t)extra[at + n] << 8 | extra[at + n + 1];
-                if (at + n + 2 + length > size ||
-                    (!is_replicated_xattr(name) && !attributes_is_security(name)))
-                        return -EBADMSG;
-                int r = fsetxattr(fd, name, extra + at + n + 2, length, 0) == -1 ? -errno : 0;
+                int r = fsetxattr(fd, a.name, extra + at - a.size, a.size, 0) == -1 ? -errno : 0;
                 if (r == -EOPNOTSUPP)
-                        attributes_report_unsupported(name);
+                        attributes_report_unsupported(a.name);
                 else if (r)
                         error = r;
-                at += n + 2 + length;
         }
         return error;
 }
@@ -507,14 +491,8 @@ void dir_listing_free(struct dir_listing *n)
 
 static int add_name(struct dir_listing *n, const char *name)
 {
-        if (n->count == n->capacity) {
-                size_t capacity = n->capacity ? 2 * n->capacity : 32;
-                char **more = realloc(n->name, capacity * sizeof(*more));
-                if (!more)
-                        return -ENOMEM;
-                n->name = more;
-                n->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(n->name, n->capacity, n->count + 1))
+                return -ENOMEM;
         n->name[n->count] = strdup(name);
         return n->name[n->count] ? (n->count++, 0) : -ENOMEM;
 }
@@ -522,23 +500,14 @@ static int add_name(struct dir_listing *n, const char *name)
 int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing)
 {
         struct dir_listing n = {0};
-        int error = 0, own = dup(fd);
-        DIR *d = own == -1 ? NULL : fdopendir(own);
+        auto_closedir DIR *d = tree_open_stream(fd, "");
+        int error = d ? 0 : -errno;
 
-        if (!d) {
-                error = -errno;
-                if (own != -1)
-                        close(own);
-                return error;
-        }
-        rewinddir(d);
-        for (struct dirent *e; errno = 0, !error && (e = readdir(d));)
-                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
-                    !tree_is_reserved_path(dir, e->d_name))
+        for (const struct dirent *e; errno = 0, !error && (e = directory_next(d));)
+                if (!tree_is_reserved_path(dir, e->d_name))
                         error = add_name(&n, e->d_name);
         if (!error && errno)
                 error = -errno;
-        closedir(d);
         if (error) {
                 dir_listing_free(&n);
                 return error;

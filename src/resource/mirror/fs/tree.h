@@ -7,6 +7,7 @@
  * inside the root if that is a mount point or a btrfs subvolume. Only the root user may enter it. */
 #pragma once
 
+#include "base/cleanup.h"
 #include "resource/mirror/manifest/item.h"
 
 #include <stddef.h>
@@ -68,6 +69,16 @@ int tree_open_path(const struct mirror_tree *t, const char *path, int flags);
 /* Opens the directory `dir` ("a/b", or "" for the root). Returns a descriptor that the caller must close, or
  * a negative errno. */
 int tree_open_directory(const struct mirror_tree *t, const char *dir);
+/* Works like tree_open_directory() below any open directory. A negative `at` is returned unchanged. */
+int tree_open_below(int at, const char *dir);
+/* Works like tree_open_below() for the directory that contains `path`. `*ret_name` is the rest of the path. */
+int tree_open_parent(int at, const char *path, const char **ret_name);
+/* Works like tree_open_below(), but returns a stream, or NULL with errno set. */
+DIR *tree_open_stream(int at, const char *dir);
+/* Opens an entry of `at` for reading, without following a link or waiting for a FIFO. Returns a descriptor or a
+ * negative errno. A negative `at` is returned unchanged. */
+int tree_open_entry(int at, const char *name);
+bool tree_is_same_file(const struct stat *a, const struct stat *b);
 /* Works like fstatat() without following links, or like fstat() if `name` is "". Inode numbers repeat in each
  * btrfs subvolume, so `st_ino` is replaced by a number that identifies the file in the whole tree (mirror
  * rule M5). */

@@ -1,11 +1,13 @@
 /* Covers a replica's tree with a read-only bind mount, and finds processes that can still write to it. */
 #include "resource/mirror/fs/write_protect.h"
 
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/system/mount_table.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -38,7 +40,7 @@ static int find_mounts(const char *tree, struct mount_stack *ret_mounts)
                 if (strcmp(t.entry[i].point, real) == 0)
                         ret_mounts->count++;
                 else
-                        ret_mounts->has_submounts |= mount_path_is_within(t.entry[i].point, real);
+                        ret_mounts->has_submounts |= path_is_within(t.entry[i].point, real);
         mount_table_free(&t);
         return 0;
 }
@@ -103,63 +105,45 @@ int write_protect_set(const struct mirror_tree *t, bool on)
 
 /* --- Finding processes that still write --- */
 
-static bool is_open_for_writing(const char *process, const char *fd)
+static bool is_open_for_writing(pid_t pid, const char *fd)
 {
-        char path[64], text[512];
+        char text[512];
 
-        text_format(path, sizeof(path), "/proc/%s/fdinfo/%s", process, fd);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        if (n <= 0)
-                return false;
-        text[n] = '\0';
+        (void)file_read_text(PATH_FORMAT("/proc/%d/fdinfo/%s", pid, fd), text, sizeof(text));
         const char *flags = strstr(text, "flags:");
         return flags && (strtoul(flags + 6, NULL, 8) & O_ACCMODE) != O_RDONLY;
 }
 
 /* Finds a file in the tree that the process has open for writing. */
-static bool find_file_open_for_writing(const char *tree, const char *process,
-                                       char file[static ITEM_PATH_SIZE])
+static bool find_file_open_for_writing(const char *tree, pid_t pid, char file[static ITEM_PATH_SIZE])
 {
-        char path[64];
-        size_t size = strlen(tree);
-        bool found = false;
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
 
-        text_format(path, sizeof(path), "/proc/%s/fd", process);
-        DIR *d = opendir(path);
-        for (struct dirent *e; d && !found && (e = readdir(d));) {
+        for (const struct dirent *e; (e = directory_next(d));) {
                 ssize_t n = readlinkat(dirfd(d), e->d_name, file, ITEM_PATH_SIZE - 1);
-                if (n <= 0)
-                        continue;
-                file[n] = '\0';
-                found = strncmp(file, tree, size) == 0 && file[size] == '/' &&
-                        is_open_for_writing(process, e->d_name);
+
+                file[n > 0 ? n : 0] = '\0';
+                if (path_is_within(file, tree) && is_open_for_writing(pid, e->d_name))
+                        return true;
         }
-        if (d)
-                closedir(d);
-        return found;
+        return false;
 }
 
 bool write_protect_find_writer(const struct mirror_tree *t, char text[static WRITER_TEXT_SIZE])
 {
-        char file[ITEM_PATH_SIZE], path[64], name[32], tree[PATH_MAX];
-        DIR *d = realpath(t->path, tree) ? opendir("/proc") : NULL;
-        bool found = false;
+        char file[ITEM_PATH_SIZE], name[32], tree[PATH_MAX];
+        auto_closedir DIR *d = realpath(t->path, tree) ? opendir("/proc") : NULL;
 
-        for (struct dirent *e; d && !found && (e = readdir(d));) {
-                if (!isdigit((unsigned char)e->d_name[0]) || atoi(e->d_name) == getpid() ||
-                    !find_file_open_for_writing(tree, e->d_name, file))
+        for (pid_t pid; (pid = proc_next_pid(d));) {
+                if (pid == getpid() || !find_file_open_for_writing(tree, pid, file))
                         continue;
-                found = true;
-                text_format(path, sizeof(path), "/proc/%.16s/comm", e->d_name);
-                ssize_t n = file_read(path, name, sizeof(name) - 1);
-                name[n > 0 ? n - 1 : 0] = '\0'; /* Remove the newline. */
+                (void)proc_read_name(pid, name, sizeof(name));
                 text_format(
                         text, WRITER_TEXT_SIZE,
-                        "%s (PID %s) has %s open for writing on this replica; stop that program, because its changes are quarantined and not replicated",
-                        name, e->d_name, file + strlen(tree) + 1);
+                        "%s (PID %d) has %s open for writing on this replica; stop that program, because its changes are quarantined and not replicated",
+                        name, pid, file + strlen(tree) + 1);
                 text_sanitize(text);
+                return true;
         }
-        if (d)
-                closedir(d);
-        return found;
+        return false;
 }

@@ -134,23 +134,14 @@ static bool matches_manifest_row(const struct mirror_tree *t, int fd, const stru
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r)
 {
         static const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-        int at = r->ctime != 0 ? tree_open_directory(t, dir) : -ESTALE;
+        auto_close int at = r->ctime != 0 ? tree_open_directory(t, dir) : -ESTALE;
 
-        if (at < 0) {
-                errno = -at;
-                return -1;
-        }
-        int fd = openat(at, r->name, flags | O_NOATIME);
+        if (at < 0)
+                return at;
+        auto_close int fd = openat(at, r->name, flags | O_NOATIME);
         if (fd == -1 && errno == EPERM)
                 fd = openat(at, r->name, flags);
-        int error = fd == -1 ? errno : ESTALE;
-        close(at);
-        if (fd != -1 && matches_manifest_row(t, fd, r))
-                return fd;
-        if (fd != -1)
-                close(fd);
-        errno = error;
-        return -1;
+        return fd == -1 ? -errno : matches_manifest_row(t, fd, r) ? take_fd(&fd) : -ESTALE;
 }
 
 static ssize_t read_block(struct checker *c, int fd, uint64_t offset)
@@ -274,11 +265,10 @@ enum checker_result checker_verify_file(struct checker *c, const char *dir, cons
         memcpy(d->recorded, r->item.hash, MIRROR_HASH_SIZE);
         if (!checker_report_progress(c, OPEN_COST_BYTES) || !item_path_join(dir, r->name, d->path))
                 return skip_file(c, 0);
-        int fd = checker_open_file(&c->tree, dir, r);
-        if (fd == -1)
-                return skip_file(c, -errno);
+        auto_close int fd = checker_open_file(&c->tree, dir, r);
+        if (fd < 0)
+                return skip_file(c, fd);
         enum checker_result result = verify_hash(c, fd, r, d);
-        close(fd);
         if (result == CHECKER_MISMATCH)
                 record_damage(c, d);
         if (result == CHECKER_INTACT)

@@ -54,8 +54,8 @@ int checker_find_file(struct checker *c, const char *path, struct checker_cursor
  * CHECKER_MISMATCH. */
 enum checker_result checker_verify_file(struct checker *c, const char *dir, const struct manifest_row *r,
                                         struct damaged_file *ret_damage);
-/* Opens the file for reading. Returns -1 and sets errno if that fails. errno is ESTALE if the file's inode, ctime or
- * size differs from the manifest row `r`. */
+/* Opens the file for reading. Returns a descriptor, -ESTALE if the file's inode, ctime or size differs from
+ * the manifest row `r`, or another negative errno. */
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r);
 /* Hashes the first `size` bytes of the file, bypassing the page cache. Returns 0 or a negative errno. */
 int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

@@ -1,6 +1,7 @@
 /* Keeps the process-wide list of damaged files, classifies the damage, and reports it to operators. */
 #include "resource/mirror/integrity/damage.h"
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
@@ -58,10 +59,17 @@ static bool has_inode_at(size_t i, uint64_t inode)
         return i < damage_list.count && damage_list.entry[i].inode == inode;
 }
 
-static void unpack_entry(size_t i, struct damaged_file *ret)
+/* Gets the first entry whose inode is between `first` and `last`. */
+static bool get_in_range(uint64_t first, uint64_t last, struct damaged_file *ret)
 {
-        memcpy(ret, damage_list.entry[i].bytes,
-               ENTRY_SIZE_WITHOUT_PATH + strlen(damage_list.entry[i].bytes + ENTRY_SIZE_WITHOUT_PATH) + 1);
+        pthread_mutex_lock(&damage_list.lock);
+        const struct entry *e = &damage_list.entry[lower_bound(first)];
+        bool found = e < damage_list.entry + damage_list.count && e->inode <= last;
+        if (found)
+                memcpy(ret, e->bytes,
+                       ENTRY_SIZE_WITHOUT_PATH + strlen(e->bytes + ENTRY_SIZE_WITHOUT_PATH) + 1);
+        pthread_mutex_unlock(&damage_list.lock);
+        return found;
 }
 
 bool damage_put(const struct damaged_file *d)
@@ -93,27 +101,12 @@ bool damage_put(const struct damaged_file *d)
 
 bool damage_get(uint64_t inode, struct damaged_file *ret)
 {
-        if (damage_list.count == 0)
-                return false;
-        pthread_mutex_lock(&damage_list.lock);
-        size_t i = lower_bound(inode);
-        bool found = has_inode_at(i, inode);
-        if (found)
-                unpack_entry(i, ret);
-        pthread_mutex_unlock(&damage_list.lock);
-        return found;
+        return damage_list.count > 0 && get_in_range(inode, inode, ret);
 }
 
 bool damage_next(uint64_t after, struct damaged_file *ret)
 {
-        pthread_mutex_lock(&damage_list.lock);
-        size_t i = lower_bound(after);
-        i += has_inode_at(i, after);
-        bool found = i < damage_list.count;
-        if (found)
-                unpack_entry(i, ret);
-        pthread_mutex_unlock(&damage_list.lock);
-        return found;
+        return after < UINT64_MAX && get_in_range(after + 1, UINT64_MAX, ret);
 }
 
 void damage_remove(uint64_t inode)
@@ -307,23 +300,17 @@ static bool parse_hex_hash(const char *hex, uint8_t hash[static MIRROR_HASH_SIZE
 
 static void load_damaged_file_from_json(json_t *file)
 {
-        json_int_t inode, ctime, mtime, size;
-        const char *recorded, *found, *kind;
-        int automatic;
+        int kind = json_get_enum(file, "kind", damage_type_names, DAMAGE_TYPE_COUNT);
+        struct damaged_file d = {.inode = (uint64_t)json_get_integer(file, "inode"),
+                                 .ctime = json_get_integer(file, "ctime"),
+                                 .mtime = json_get_integer(file, "mtime"),
+                                 .size = (uint64_t)json_get_integer(file, "size"),
+                                 .kind = (enum damage_type)kind,
+                                 .automatic = json_get_bool(file, "automatic")};
 
-        if (json_unpack(file, "{s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:b}", "inode", &inode, "ctime", &ctime,
-                        "mtime", &mtime, "size", &size, "recorded", &recorded, "found", &found, "kind", &kind,
-                        "automatic", &automatic) < 0)
-                return;
-        struct damaged_file d = {.inode = (uint64_t)inode,
-                                 .ctime = ctime,
-                                 .mtime = mtime,
-                                 .size = (uint64_t)size,
-                                 .automatic = automatic};
-        while (d.kind < DAMAGE_TYPE_COUNT && strcmp(damage_type_names[d.kind], kind) != 0)
-                d.kind++;
-        if (d.kind < DAMAGE_TYPE_COUNT && parse_hex_hash(recorded, d.recorded) &&
-            parse_hex_hash(found, d.found) && request_get_file_name(file, "path", d.path, sizeof(d.path)))
+        if (d.inode && kind >= 0 && parse_hex_hash(json_get_string(file, "recorded"), d.recorded) &&
+            parse_hex_hash(json_get_string(file, "found"), d.found) &&
+            request_get_file_name(file, "path", d.path, sizeof(d.path)))
                 (void)damage_put(&d);
 }
 

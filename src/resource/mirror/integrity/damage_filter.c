@@ -3,6 +3,7 @@
 #include "resource/mirror/integrity/damage_filter.h"
 
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/scan/file_events.h"
@@ -47,20 +48,18 @@ static bool is_certain_damage(struct scan *l, int at, const char *name, bool lin
         const struct pending_file *oldest = pending_oldest(&l->pending);
         int64_t since =
                 oldest && oldest->since_ms < l->changes_since_ms ? oldest->since_ms : l->changes_since_ms;
-        int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        auto_close int fd = tree_open_entry(at, name);
 
-        if (fd == -1)
+        if (fd < 0)
                 return false;
         bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
         /* Read the queued events, so that the record of writes is current. Their paths go into `event_paths`,
          * not `rescan_paths`, because the changes listed in `rescan_paths` may be older than
          * `changes_since_ms`. */
         file_events_read(l->file_events, l->event_paths);
-        corrupt = corrupt && write_tracker_unwritten_since(
-                                     file_events_write_tracker(l->file_events), fd,
-                                     since - (linked ? HARD_LINK_MARGIN_MS : WRITE_EVENT_MARGIN_MS));
-        close(fd);
-        return corrupt;
+        return corrupt &&
+               write_tracker_unwritten_since(file_events_write_tracker(l->file_events), fd,
+                                             since - (linked ? HARD_LINK_MARGIN_MS : WRITE_EVENT_MARGIN_MS));
 }
 
 static bool find_new_damage(struct scan *l, int fd, const char *name, const struct stat *st,
@@ -132,12 +131,8 @@ bool damage_filter_check_unreadable(int fd, const char *dir, const char *name, c
         if (!S_ISREG(st->st_mode) || !damage_get(st->st_ino, &d) || d.size != (uint64_t)st->st_size ||
             d.mtime != item_timespec_ns(&st->st_mtim) || !item_path_join(dir, name, d.path))
                 return false;
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (file == -1)
-                return false;
-        int error = tree_get_xattrs(file, &is->extra, &is->extra_size);
-        close(file);
-        if (error)
+        auto_close int file = tree_open_entry(fd, name);
+        if (file < 0 || tree_get_xattrs(file, &is->extra, &is->extra_size) < 0)
                 return false;
         is->type = ITEM_FILE;
         is->size = d.size;
@@ -215,10 +210,8 @@ struct removal_check {
 static bool check_if_hard_link_removed(void *user, const char *dir, const struct manifest_row *r)
 {
         struct removal_check *x = user;
-        size_t n = strlen(x->path);
         char path[ITEM_PATH_SIZE];
-        bool gone = item_path_join(dir, r->name, path) && strncmp(path, x->path, n) == 0 &&
-                    (path[n] == '\0' || path[n] == '/');
+        bool gone = item_path_join(dir, r->name, path) && path_is_within(path, x->path);
 
         x->affected |= gone;
         x->present |= !gone && !r->missing;

@@ -2,7 +2,9 @@
 #include "resource/mirror/integrity/repair.h"
 
 #include "base/io.h"
+#include "base/json.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/scan/content.h"
@@ -17,8 +19,8 @@
 
 /* --- Replacing a damaged file, in the role's thread --- */
 
-#define NAME_SIZE            32
-#define FILE_CHANGED_MESSAGE "the file has changed since it was verified"
+#define REPLACEMENT_NAME(inode) PATH_FORMAT("repair-%llu", (unsigned long long)(inode))
+#define FILE_CHANGED_MESSAGE    "the file has changed since it was verified"
 
 struct name_search {
         const struct damaged_file *damage;
@@ -42,26 +44,17 @@ static struct path_set find_damaged_file_paths(struct manifest *m, const struct 
         return n.found;
 }
 
-static const char *replacement_name(uint64_t inode, char name[static NAME_SIZE])
-{
-        text_format(name, NAME_SIZE, "repair-%llu", (unsigned long long)inode);
-        return name;
-}
-
 static int open_replacement(const struct mirror_tree *t, uint64_t inode, int flags)
 {
-        char name[NAME_SIZE];
-        int fd = openat(t->work_fd[WORK_DIR_STAGING], replacement_name(inode, name),
-                        flags | O_NOFOLLOW | O_CLOEXEC, 0600);
+        int fd = openat(t->work_fd[WORK_DIR_STAGING], REPLACEMENT_NAME(inode), flags | O_NOFOLLOW | O_CLOEXEC,
+                        0600);
 
         return fd == -1 ? -errno : fd;
 }
 
 static void repair_remove_replacement_file(const struct mirror_tree *t, uint64_t inode)
 {
-        char name[NAME_SIZE];
-
-        (void)unlinkat(t->work_fd[WORK_DIR_STAGING], replacement_name(inode, name), 0);
+        (void)unlinkat(t->work_fd[WORK_DIR_STAGING], REPLACEMENT_NAME(inode), 0);
 }
 
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d)
@@ -70,30 +63,20 @@ int repair_create_replacement(const struct mirror_tree *t, const struct damaged_
         return open_replacement(t, d->inode, O_RDWR | O_CREAT | O_EXCL);
 }
 
-static int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d)
-{
-        return open_replacement(t, d->inode, O_RDONLY);
-}
-
 /* Returns the reason why the damaged file cannot be replaced now, or NULL. A hard link that is not replaced,
  * or a process that is writing, would continue to use the damaged file. */
 static const char *check_replaceable(const struct applier *c, const char *dir, const struct manifest_row *r,
                                      size_t names, bool primary, struct stat *ret_stat)
 {
-        int fd = checker_open_file(c->tree, dir, r);
-        const char *obstacle = NULL;
+        auto_close int fd = checker_open_file(c->tree, dir, r);
 
-        if (fd == -1)
+        if (fd >= 0 && content_has_writer(fd))
+                return "a process has the file open for writing";
+        if (fd < 0 || tree_stat(c->tree, fd, "", ret_stat) == -1 ||
+            item_timespec_ns(&ret_stat->st_ctim) != r->ctime)
                 return FILE_CHANGED_MESSAGE;
-        if (content_has_writer(fd))
-                obstacle = "a process has the file open for writing";
-        else if (tree_stat(c->tree, fd, "", ret_stat) == -1 ||
-                 item_timespec_ns(&ret_stat->st_ctim) != r->ctime)
-                obstacle = FILE_CHANGED_MESSAGE;
-        else if (primary && ret_stat->st_nlink != names)
-                obstacle = "the file has hard links that are not replicated";
-        close(fd);
-        return obstacle;
+        return primary && ret_stat->st_nlink != names ? "the file has hard links that are not replicated"
+                                                      : NULL;
 }
 
 static int replace_damaged_hard_link(struct applier *c, const char *dir, const struct manifest_row *r, int fd)
@@ -102,7 +85,7 @@ static int replace_damaged_hard_link(struct applier *c, const char *dir, const s
                                   .stamp = r->stamp,
                                   .content_version = r->content_version,
                                   .name_version = r->name_version};
-        int parent = tree_open_directory(c->tree, dir);
+        auto_close int parent = tree_open_directory(c->tree, dir);
         struct installed_file placed;
         struct stat st;
 
@@ -117,7 +100,6 @@ static int replace_damaged_hard_link(struct applier *c, const char *dir, const s
                 apply_record_in_manifest(c, &w, &placed);
                 (void)apply_file_mtime(parent, item_timespec_ns(&st.st_mtim));
         }
-        close(parent);
         return error;
 }
 
@@ -139,14 +121,12 @@ static const char *prepare_replacement(const struct applier *c, const char *dir,
  * ctime is cleared and the next scan reads it. */
 static void record_replacement(struct applier *c, const char *dir, const char *name, bool primary)
 {
-        int parent = tree_open_directory(c->tree, dir);
+        auto_close int parent = tree_open_directory(c->tree, dir);
         struct stat st;
 
         if (parent >= 0 && tree_stat(c->tree, parent, name, &st) == 0)
                 manifest_update_inode(c->manifest, dir, name, st.st_ino,
                                       primary ? 0 : item_timespec_ns(&st.st_ctim));
-        if (parent >= 0)
-                close(parent);
 }
 
 /* Replaces each hard link of the damaged file with the intact file `fd`. The ctime in the manifest rows is
@@ -190,22 +170,18 @@ static int replace_all_damaged_hard_links(struct applier *c, const struct damage
 /* Returns true if all names of the damaged file still refer to the inode in the manifest. Checking the file's
  * ctime is not enough: a directory above one of the names may have been replaced since the last scan, which
  * does not change the file. */
-static bool all_paths_have_recorded_inode(const struct applier *c, const struct path_set *names)
+static bool all_paths_have_inode(const struct applier *c, const struct path_set *names, uint64_t inode)
 {
-        bool has = true;
-        struct manifest_row r;
+        struct stat st;
 
-        for (size_t i = 0; has && i < names->count; i++) {
-                if (!manifest_get(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]), &r))
+        for (size_t i = 0; i < names->count; i++) {
+                auto_close int parent = tree_open_directory(c->tree, names->dir[i]);
+
+                if (parent < 0 || tree_stat(c->tree, parent, path_set_entry_name(names->dir[i]), &st) == -1 ||
+                    st.st_ino != inode)
                         return false;
-                int parent = tree_open_directory(c->tree, names->dir[i]);
-                struct stat st;
-                has = parent >= 0 && tree_stat(c->tree, parent, r.name, &st) == 0 && st.st_ino == r.inode;
-                if (parent >= 0)
-                        close(parent);
-                manifest_row_destroy(&r);
         }
-        return has;
+        return true;
 }
 
 const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
@@ -224,7 +200,7 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
                                                       &old);
                 manifest_row_destroy(&r);
         }
-        if (!failure && !all_paths_have_recorded_inode(c, &names))
+        if (!failure && !all_paths_have_inode(c, &names, d->inode))
                 failure = FILE_CHANGED_MESSAGE;
         c->expected = rescan ? &old : NULL;
         int error = failure ? 0 : replace_all_damaged_hard_links(c, d, &names, fd, rescan);
@@ -322,7 +298,7 @@ static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_
         manifest_begin(c->manifest);
         manifest_find_by_hash(c->manifest, hash, collect_path_with_hash, &candidates);
         (void)manifest_commit(c->manifest);
-        for (size_t i = 0; i < candidates.count && fd == -1; i++)
+        for (size_t i = 0; i < candidates.count && fd < 0; i++)
                 fd = open_if_intact(c, candidates.dir[i], hash);
         path_set_clear(&candidates);
         return fd;
@@ -367,13 +343,11 @@ void repair_handle_content_request(struct mirror_request *r)
                 request_fail(r, "%s", why);
                 return;
         }
-        int fd = find_intact_file(&c, hash);
-        if (fd == -1) {
+        auto_close int fd = find_intact_file(&c, hash);
+        if (fd < 0)
                 request_fail(r, "there is no intact copy");
-        } else {
-                send_content(&c, r, fd, (uint64_t)json_integer_value(json_object_get(r->arguments, "size")));
-                close(fd);
-        }
+        else
+                send_content(&c, r, fd, (uint64_t)json_get_integer(r->arguments, "size"));
         checker_close(&c);
 }
 
@@ -390,7 +364,7 @@ static bool wait_for_reply_data(struct checker *c, struct channel *call)
 static int write_received_block(struct checker *c, const json_t *row, int fd, uint64_t size)
 {
         const char *data = json_string_value(json_object_get(row, "data"));
-        uint64_t offset = (uint64_t)json_integer_value(json_object_get(row, "offset"));
+        uint64_t offset = (uint64_t)json_get_integer(row, "offset");
         size_t n = 0;
 
         if (!data)
@@ -413,10 +387,9 @@ static int receive_from_replica(struct checker *c, struct channel *call, const s
         for (bool more = true; more && !error;) {
                 if (!wait_for_reply_data(c, call))
                         return -ESTALE;
-                json_t *row = request_next_remote_row(call, NULL, why);
+                json_auto_t *row = request_next_remote_row(call, NULL, why);
                 more = row != NULL;
                 error = write_received_block(c, row, fd, d->size);
-                json_decref(row);
         }
         if (error || why[0])
                 return error ? error : -ESTALE;
@@ -428,14 +401,13 @@ static int receive_from_replica(struct checker *c, struct channel *call, const s
 static int fetch_from_node(struct checker *c, const char *address, const struct damaged_file *d, int fd)
 {
         char hex[2 * MIRROR_HASH_SIZE + 1], why[MIRROR_REQUEST_ERROR_SIZE];
-        json_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
-                                    sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE), "size",
-                                    (json_int_t)d->size);
+        json_auto_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
+                                         sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE),
+                                         "size", (json_int_t)d->size);
         struct channel *call = request_send_to_node(c->mirror, address, request, why);
         int error = call ? receive_from_replica(c, call, d, fd) : -EHOSTUNREACH;
 
         channel_close(call);
-        json_decref(request);
         return error;
 }
 
@@ -444,11 +416,11 @@ static int fetch_from_node(struct checker *c, const char *address, const struct 
 static bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
                                      char why[static DAMAGE_REASON_SIZE])
 {
-        int fd = repair_create_replacement(&c->tree, d), error = fd < 0 ? fd : -ESTALE;
+        auto_close int fd = repair_create_replacement(&c->tree, d);
+        int error = fd < 0 ? fd : -ESTALE;
         char address[IP_TEXT_SIZE], unreachable[IP_TEXT_SIZE] = "";
 
-        for (const char *at = addresses; *at && error == -ESTALE; at += strcspn(at, " "), at += *at == ' ') {
-                text_format(address, sizeof(address), "%.*s", (int)strcspn(at, " "), at);
+        while (error == -ESTALE && mirror_next_word(&addresses, address, sizeof(address))) {
                 error = fetch_from_node(c, address, d, fd);
                 if (error == -EHOSTUNREACH) {
                         text_copy(unreachable, sizeof(unreachable), address);
@@ -457,8 +429,6 @@ static bool repair_fetch_replacement(struct checker *c, const char *addresses, c
         }
         if (!error && fsync(fd) == -1)
                 error = -errno;
-        if (fd >= 0)
-                close(fd);
         if (!error)
                 return true;
         if (error != -ESTALE)
@@ -660,14 +630,12 @@ static void restore_on_primary(struct mirror_primary *l, const struct repair_bat
         for (size_t i = 0; i < b->count; i++) {
                 if (!damage_get(b->inode[i], &d))
                         continue;
-                int fd = repair_open_replacement(&m->tree, &d);
+                auto_close int fd = open_replacement(&m->tree, d.inode, O_RDONLY);
                 record_repair_result(
                         &m->tree, &d,
                         fd < 0 ? strerror(-fd)
                                : repair_install_replacement(&c, &d, fd, &l->scan.rescan_paths),
                         "was restored from a replica; the damaged version is quarantined on this node");
-                if (fd >= 0)
-                        close(fd);
         }
         path_set_clear(&c.modified_dirs);
         l->quarantined_count += c.quarantined_count;
@@ -739,8 +707,8 @@ static int receive_content(struct mirror_replica *f, const struct damaged_file *
 
 static int restore_on_replica(struct mirror_replica *f, struct damaged_file *d)
 {
-        int fd = repair_create_replacement(&f->mirror->tree, d),
-            error = fd < 0 ? fd : receive_content(f, d, fd);
+        auto_close int fd = repair_create_replacement(&f->mirror->tree, d);
+        int error = fd < 0 ? fd : receive_content(f, d, fd);
         const char *failure = error == -ESTALE ? "the primary does not have an intact copy"
                               : error          ? strerror(-error)
                                                : repair_install_replacement(&f->applier, d, fd, NULL);
@@ -748,8 +716,6 @@ static int restore_on_replica(struct mirror_replica *f, struct damaged_file *d)
         record_repair_result(
                 &f->mirror->tree, d, failure,
                 "was restored from the primary; the replaced version is quarantined on this node");
-        if (fd >= 0)
-                close(fd);
         return error == -ENOTCONN ? error : 0;
 }
 

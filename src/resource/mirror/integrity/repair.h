@@ -35,10 +35,9 @@ void repair_on_primary(struct mirror_primary *l);
  * primary may be outstanding. Returns 0 or -ENOTCONN. */
 int repair_on_replica(struct mirror_replica *f);
 
-/* These functions create or open the file in the staging directory that will replace a damaged file. They
- * return a descriptor or a negative errno. The file cannot be unnamed (O_TMPFILE), because the thread that
- * fetches it and the thread that installs it use different mounts, and a descriptor cannot be linked across
- * mounts. */
+/* Creates the file in the staging directory that will replace a damaged file. Returns a descriptor or a negative
+ * errno. The file cannot be unnamed (O_TMPFILE), because the threads that fetch and install it use different
+ * mounts, and a descriptor cannot be linked across mounts. */
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
 /* Puts the replacement, which is open as `fd`, in place of the damaged file under each of that file's names.
  * On the primary, the names are added to `rescan` for the next scan; a replica passes NULL. Returns NULL on

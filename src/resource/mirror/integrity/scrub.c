@@ -3,7 +3,9 @@
 #include "resource/mirror/integrity/scrub.h"
 
 #include "base/file.h"
+#include "base/json.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/integrity/repair.h"
 
@@ -36,22 +38,17 @@ static struct {
 
 static json_t *load_state_file(const char *suffix)
 {
-        char path[ITEM_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s-%s", scrub.m->manifest_path, suffix);
-        return json_load_file(path, 0, NULL);
+        return json_load_file(PATH_FORMAT("%s-%s", scrub.m->manifest_path, suffix), 0, NULL);
 }
 
 /* Writes a state file atomically, and steals the reference to `json`. */
 static bool save_state_file(const char *suffix, json_t *json)
 {
-        char path[ITEM_PATH_SIZE], *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+        auto_free char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
 
-        text_format(path, sizeof(path), "%s-%s", scrub.m->manifest_path, suffix);
-        bool saved = text && file_replace(path, text, strlen(text), 0600) == 0;
-        free(text);
         json_decref(json);
-        return saved;
+        return text && file_replace(PATH_FORMAT("%s-%s", scrub.m->manifest_path, suffix), text, strlen(text),
+                                    0600) == 0;
 }
 
 json_t *scrub_progress_to_json(const struct scrub_progress *p)
@@ -66,10 +63,10 @@ json_t *scrub_progress_to_json(const struct scrub_progress *p)
 
 void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret)
 {
-        *ret = (struct scrub_progress){.created = json_integer_value(json_object_get(json, "created")),
-                                       .began = json_integer_value(json_object_get(json, "began")),
-                                       .ended = json_integer_value(json_object_get(json, "ended")),
-                                       .running = json_is_true(json_object_get(json, "running"))};
+        *ret = (struct scrub_progress){.created = json_get_integer(json, "created"),
+                                       .began = json_get_integer(json, "began"),
+                                       .ended = json_get_integer(json, "ended"),
+                                       .running = json_get_bool(json, "running")};
         if (!request_get_file_name(json, "directory", ret->cursor.dir, sizeof(ret->cursor.dir)) ||
             !request_get_file_name(json, "name", ret->cursor.name, sizeof(ret->cursor.name)))
                 ret->cursor.dir[0] = ret->cursor.name[0] = '\0';
@@ -233,12 +230,9 @@ static void verify_file_at_path(struct checker *c, const char *path, bool automa
         if (checker_find_file(c, path, &at, &r) <= 0)
                 return;
         c->auto_repair = automatic;
-        /* The damage is already due for repair, so reading the file again would add nothing. */
-        if (automatic && damage_get(r.inode, &d) && d.automatic) {
-                manifest_row_destroy(&r);
-                return;
-        }
-        (void)checker_verify_file(c, at.dir, &r, &d);
+        /* If the damage is already due for repair, reading the file again would add nothing. */
+        if (!automatic || !damage_get(r.inode, &d) || !d.automatic)
+                (void)checker_verify_file(c, at.dir, &r, &d);
         manifest_row_destroy(&r);
 }
 
@@ -366,19 +360,6 @@ static void *run_repair_thread(void *user)
         return NULL;
 }
 
-static void start_thread(void *(*run)(void *user))
-{
-        pthread_t thread;
-        int error = pthread_create(&thread, NULL, run, NULL);
-
-        if (error)
-                log_error(
-                        "%s: cannot start the background verification: %s; replication continues, but damaged files are found only by 'haven mirror verify'",
-                        scrub.directory, strerror(error));
-        else
-                pthread_detach(thread);
-}
-
 void scrub_start(const struct mirror *m, const char *directory)
 {
         scrub.m = m;
@@ -386,7 +367,11 @@ void scrub_start(const struct mirror *m, const char *directory)
         json_t *stored = load_state_file("damage");
         damage_from_json(stored);
         json_decref(stored);
-        start_thread(run_repair_thread);
-        if (m->options.scrub_ms > 0)
-                start_thread(run_scrub_thread);
+        int error = mirror_start_thread(run_repair_thread, NULL);
+        if (!error && m->options.scrub_ms > 0)
+                error = mirror_start_thread(run_scrub_thread, NULL);
+        if (error)
+                log_error(
+                        "%s: cannot start the background verification: %s; replication continues, but damaged files are found only by 'haven mirror verify'",
+                        scrub.directory, strerror(-error));
 }

@@ -1,6 +1,9 @@
 /* Implements the request socket and the encoding of file names, for both `haven mirror` and haven-mirror. */
 #include "resource/mirror/request/format.h"
 
+#include "base/cleanup.h"
+#include "base/net/socket.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -9,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #define KEY_SIZE       64
@@ -21,46 +23,27 @@ void request_socket_path(const char *run_dir, const char *directory, char path[s
         text_format(path, PATH_MAX, "%s/" SOCKET_NAME, run_dir, text_hash(directory));
 }
 
-static bool listen_at(int fd, const struct sockaddr_un *address)
-{
-        (void)unlink(address->sun_path);
-        return bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 &&
-               listen(fd, LISTEN_BACKLOG) == 0;
-}
-
-static bool connect_to(int fd, const struct sockaddr_un *address)
-{
-        return connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
-}
-
 /* The path of the run directory might be too long for a socket address, so the address refers to the
  * directory through /proc/self/fd. */
-static int open_socket(const char *run_dir, const char *directory,
-                       bool (*attach)(int fd, const struct sockaddr_un *address))
+static int open_socket(const char *run_dir, const char *directory, bool listens)
 {
-        struct sockaddr_un address = {.sun_family = AF_UNIX};
-        int dir = open(run_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        auto_close int dir = open(run_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 
         if (dir == -1)
                 return -errno;
-        text_format(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SOCKET_NAME, dir,
-                    text_hash(directory));
-        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        int error = fd != -1 && attach(fd, &address) ? 0 : -errno;
-        close(dir);
-        if (error && fd != -1)
-                close(fd);
-        return error ? error : fd;
+        const char *path = PATH_FORMAT("/proc/self/fd/%d/" SOCKET_NAME, dir, text_hash(directory));
+        return listens ? socket_listen_unix(path, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, LISTEN_BACKLOG)
+                       : socket_connect_unix(path, SOCK_SEQPACKET | SOCK_NONBLOCK, SPAN_ZERO);
 }
 
 int request_socket_listen(const char *run_dir, const char *directory)
 {
-        return open_socket(run_dir, directory, listen_at);
+        return open_socket(run_dir, directory, true);
 }
 
 int request_socket_connect(const char *run_dir, const char *directory)
 {
-        return open_socket(run_dir, directory, connect_to);
+        return open_socket(run_dir, directory, false);
 }
 
 bool request_peer_is_trusted(int fd)
@@ -110,7 +93,5 @@ bool request_get_file_name(const json_t *object, const char *key, char *ret_valu
 
 bool request_path_is_below(const char *path, const char *top)
 {
-        size_t n = strlen(top);
-
-        return n == 0 || (strncmp(path, top, n) == 0 && (path[n] == '\0' || path[n] == '/'));
+        return !top[0] || path_is_within(path, top);
 }

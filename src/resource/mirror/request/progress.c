@@ -1,6 +1,7 @@
 /* Handles the requests that ask what the replicas still lack. */
-
 #include "base/duration.h"
+
+#include "base/json.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/primary/requests.h"
@@ -22,12 +23,10 @@ struct configured_replica {
 
 static size_t add_replicas_from_name_list(const char *names, struct configured_replica *to, size_t count)
 {
-        for (size_t n; (n = strcspn(names, " ")) > 0 && count < MIRROR_REPLICAS_MAX;
-             names += n + (names[n] == ' ')) {
-                to[count] = (struct configured_replica){0};
-                text_format(to[count].name, sizeof(to[count].name), "%.*s", (int)n, names);
-                count++;
-        }
+        struct configured_replica next = {0};
+
+        while (count < MIRROR_REPLICAS_MAX && mirror_next_word(&names, next.name, sizeof(next.name)))
+                to[count++] = next;
         return count;
 }
 
@@ -343,7 +342,7 @@ void request_handle_wait(struct mirror_request *r)
                 return;
         }
         primary_request_publish(r->mirror, &publication);
-        await_replicas(&w, &publication, json_integer_value(json_object_get(r->arguments, "timeout_ms")));
+        await_replicas(&w, &publication, json_get_integer(r->arguments, "timeout_ms"));
         primary_request_end(&publication);
 }
 

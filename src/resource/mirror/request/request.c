@@ -1,6 +1,7 @@
 /* Accepts requests from `haven mirror` and from other nodes, and runs or forwards each in its own thread. */
 #include "resource/mirror/request/request.h"
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
@@ -136,16 +137,14 @@ static int connect_to_node(const struct mirror *m, const char *address)
         if (ip_parse(address, &ip) < 0)
                 return -EDESTADDRREQ;
         socklen_t size = ip_to_sockaddr(&ip, m->port, &to);
-        int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return -errno;
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
         if (vrf_bind(fd, vrf_for_destination(&ip, &m->local_ip)) == 0 &&
             connect(fd, (struct sockaddr *)&to, size) == 0)
-                return fd;
-        int error = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
-        close(fd);
-        return error;
+                return take_fd(&fd);
+        return errno == EINPROGRESS ? -ETIMEDOUT : -errno;
 }
 
 struct channel *request_send_to_node(const struct mirror *m, const char *address, const json_t *arguments,
@@ -182,7 +181,7 @@ json_t *request_next_remote_row(struct channel *call, struct mirror_request *ori
                *row = json_incref(json_object_get(message, "row"));
         const char *error = json_string_value(json_object_get(message, "error"));
 
-        if (!row && !json_is_true(json_object_get(message, "end")))
+        if (!row && !json_get_bool(message, "end"))
                 error = "the connection to the other node was lost; run the command again";
         text_copy(why, MIRROR_REQUEST_ERROR_SIZE, error ? error : "");
         json_decref(message);
@@ -227,7 +226,7 @@ static void forward_request(struct mirror_request *r, const char *address, json_
 static bool find_target_node(struct mirror_request *r, char address[static IP_TEXT_SIZE])
 {
         const char *named = json_string_value(json_object_get(r->arguments, "address"));
-        bool primary = json_is_true(json_object_get(r->arguments, "primary"));
+        bool primary = json_get_bool(r->arguments, "primary");
 
         address[0] = '\0';
         if (r->channel || (primary && r->node.role == MIRROR_GOAL_PRIMARY))
@@ -245,11 +244,9 @@ static bool parse_path_argument(struct mirror_request *r)
 
         if (!json_object_get(r->arguments, "path"))
                 return true;
-        if (!request_get_file_name(r->arguments, "path", r->path, sizeof(r->path)))
-                return request_fail(
-                        r, "the path is not valid: it is too long, or is not inside the mirrored directory");
+        bool fits = request_get_file_name(r->arguments, "path", r->path, sizeof(r->path));
         const char *name = item_path_split(r->path, dir);
-        return !r->path[0] || item_path_is_valid(dir, name) ||
+        return (fits && (!r->path[0] || item_path_is_valid(dir, name))) ||
                request_fail(r,
                             "the path is not valid: it is too long, or is not inside the mirrored directory");
 }
@@ -276,12 +273,15 @@ static void dispatch_request(struct mirror_request *r, json_t *arguments)
                         "the release of haven on that node does not support this operation; upgrade that node");
 }
 
-static void send_end_of_reply(const struct mirror_request *r)
+/* Answers a request, and releases `arguments`, which may be NULL. */
+static void serve_request(struct mirror_request *r, json_t *arguments)
 {
-        json_t *end = json_pack("{s:b, s:s*}", "end", true, "error", r->error[0] ? r->error : NULL);
-
+        if (!arguments)
+                return;
+        dispatch_request(r, arguments);
+        json_auto_t *end = json_pack("{s:b, s:s*}", "end", true, "error", r->error[0] ? r->error : NULL);
         (void)send_json(r->channel, r->fd, end);
-        json_decref(end);
+        json_decref(arguments);
 }
 
 static void serve_remote_node(void *user, int fd)
@@ -292,55 +292,30 @@ static void serve_remote_node(void *user, int fd)
         memcpy(secret.bytes, server.m->secret, sizeof(secret.bytes));
         struct mirror_request r = {.fd = -1, .channel = channel_server_handshake(fd, &secret, 1, &which)};
         explicit_bzero(&secret, sizeof(secret));
-        json_t *arguments = r.channel ? receive_json(r.channel) : NULL;
-        if (arguments) {
-                dispatch_request(&r, arguments);
-                send_end_of_reply(&r);
-        }
-        json_decref(arguments);
+        serve_request(&r, r.channel ? receive_json(r.channel) : NULL);
         channel_close(r.channel);
 }
 
 static void *serve_client(void *user)
 {
-        struct mirror_request *r = user;
+        auto_close int fd = (int)(intptr_t)user;
         struct timeval limit = {.tv_sec = CHANNEL_TIMEOUT_S};
         char text[REQUEST_MESSAGE_MAX];
 
-        setsockopt(r->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-        ssize_t n = recv(r->fd, text, sizeof(text), 0);
-        json_t *arguments = n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL;
-        if (arguments) {
-                dispatch_request(r, arguments);
-                send_end_of_reply(r);
-        }
-        json_decref(arguments);
-        close(r->fd);
-        free(r);
+        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+        ssize_t n = recv(fd, text, sizeof(text), 0);
+        serve_request(&(struct mirror_request){.fd = fd},
+                      n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL);
         server.clients--;
         return NULL;
 }
 
-static bool start_thread(void *(*function)(void *), void *user)
-{
-        pthread_t thread;
-
-        return pthread_create(&thread, NULL, function, user) == 0 && pthread_detach(thread) == 0;
-}
-
 static void start_client_thread(int fd)
 {
-        bool allowed = request_peer_is_trusted(fd) && server.clients < CLIENTS_MAX;
-        struct mirror_request *r = allowed ? calloc(1, sizeof(*r)) : NULL;
-
-        if (r) {
-                r->fd = fd;
-                server.clients++;
-                if (start_thread(serve_client, r))
-                        return;
-                server.clients--;
-        }
-        free(r);
+        if (++server.clients <= CLIENTS_MAX && request_peer_is_trusted(fd) &&
+            mirror_start_thread(serve_client, (void *)(intptr_t)fd) == 0)
+                return;
+        server.clients--;
         close(fd);
 }
 
@@ -355,8 +330,7 @@ static void *accept_clients(void *user)
         request_socket_path(s->run_dir, s->path, path);
         for (;;) {
                 if (p.fd < 0 || access(path, F_OK) == -1) {
-                        if (p.fd >= 0)
-                                close(p.fd);
+                        cleanup_close(&p.fd);
                         p.fd = request_socket_listen(s->run_dir, s->path);
                         if (p.fd < 0 && !warned)
                                 log_warning(
@@ -382,7 +356,7 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
 
         server.m = m;
         server.settings = settings;
-        if (settings->run_dir[0] && !start_thread(accept_clients, NULL))
+        if (settings->run_dir[0] && mirror_start_thread(accept_clients, NULL) < 0)
                 log_warning(
                         "%s: 'haven mirror' is unavailable: cannot start a thread; replication is not affected; check the free memory and the task limit, and restart havend",
                         settings->path);

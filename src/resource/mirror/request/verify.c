@@ -2,6 +2,7 @@
  * optionally repairs them. */
 #include "resource/mirror/request/request.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/integrity/scrub.h"
@@ -138,7 +139,7 @@ static void report_mismatched_files(struct verification *v, json_t *summary)
 
         for (size_t i = 0; i < json_array_size(v->mismatches); i++) {
                 json_t *row = json_incref(json_array_get(v->mismatches, i));
-                bool remains = damage_get((uint64_t)json_integer_value(json_object_get(row, "inode")), &d);
+                bool remains = damage_get((uint64_t)json_get_integer(row, "inode"), &d);
 
                 if (remains) {
                         damage_describe(&d, reason, sizeof(reason));
@@ -190,7 +191,7 @@ static void run_verification(struct verification *v)
                 request_fail(r, "cannot read the manifest: %s", strerror(-error));
                 return;
         }
-        if (json_is_true(json_object_get(r->arguments, "repair")))
+        if (json_get_bool(r->arguments, "repair"))
                 repair_files(&v->checker, r->path, true);
         if (v->checker.stopped)
                 return;

@@ -40,7 +40,7 @@ bool exclude_matches_descendant(const struct exclude_patterns *e, const struct m
         if (is_empty(e))
                 return false;
         char *below = malloc(ITEM_PATH_SIZE);
-        int fd = tree_open_directory(t, dir);
+        auto_close int fd = tree_open_directory(t, dir);
         bool found = !below || fd < 0 || dir_listing_read(fd, dir, &names) < 0;
         for (size_t i = 0; i < names.count && !found; i++) {
                 if (fstatat(fd, names.name[i], &st, AT_SYMLINK_NOFOLLOW) == -1)
@@ -51,8 +51,6 @@ bool exclude_matches_descendant(const struct exclude_patterns *e, const struct m
         }
         dir_listing_free(&names);
         free(below);
-        if (fd >= 0)
-                close(fd);
         return found;
 }
 

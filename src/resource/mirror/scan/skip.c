@@ -117,7 +117,7 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
 {
         char path[ITEM_PATH_SIZE], above[ITEM_PATH_SIZE];
         bool skipped = exclude_matches(l->exclude, dir, "", true);
-        int fd = -1;
+        auto_close int fd = -1;
 
         for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !item_path_is_within(verified, path);
              text_copy(path, sizeof(path), above)) {
@@ -125,17 +125,12 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
                 if (!skipped)
                         fd = open_parent(l, fd, path);
                 if (!skipped && fd >= 0 && detect_database_directory(fd, ".")) {
-                        scan_mark_directory_dirty(
-                                l,
-                                /* Record the directory as an unreplicated database before any of its files
-                                 * can be sent. */
-                                path);
+                        /* Record the database before any of its files can be sent. */
+                        scan_mark_directory_dirty(l, path);
                         skipped = true;
                 }
                 item_path_split(path, above);
         }
-        if (fd >= 0)
-                close(fd);
         if (!skipped)
                 text_copy(verified, ITEM_PATH_SIZE, dir);
         return skipped;

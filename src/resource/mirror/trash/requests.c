@@ -97,7 +97,7 @@ static int list_trash(struct list_filter *s, bool with_dropped)
 {
         if (!await_held_files(&s->tree) && s->for_restore)
                 request_fail(s->request, "the node is still processing deletions; run the command again");
-        int trash = trash_open(&s->tree, false);
+        auto_close int trash = trash_open(&s->tree, false);
 
         if (trash < 0)
                 return trash == -ENOENT ? 0 : trash;
@@ -105,7 +105,6 @@ static int list_trash(struct list_filter *s, bool with_dropped)
         /* These records come last, so that they include the files that were dropped during the walk. */
         if (!error && with_dropped)
                 error = trash_dropped_walk(trash, s->request->path, send_dropped_file_row, s);
-        close(trash);
         return error;
 }
 
@@ -129,18 +128,6 @@ void trash_handle_list_request(struct mirror_request *r)
                 request_fail(r, "the list is incomplete, because some files in %s cannot be read: %s",
                              s.tree.work_path, strerror(-error));
         tree_close(&s.tree);
-}
-
-static int send_item(struct mirror_request *r, int fd, const struct item *is)
-{
-        int error =
-                r->settings->options.owners == MIRROR_OWNERS_NAME ? trash_send_owners(r->channel, fd, is) : 0;
-
-        if (error)
-                return error;
-        item_encode(channel_begin_message(r->channel, TRASH_MSG_ITEM, ITEM_ENCODED_MAX), is);
-        channel_end_message(r->channel);
-        return 0;
 }
 
 static int send_content(struct mirror_request *r, int fd, uint64_t size)
@@ -169,21 +156,23 @@ static int send_entry(struct mirror_request *r, const struct mirror_tree *tree, 
                       const json_t *entry)
 {
         char id[ITEM_PATH_SIZE];
-        struct item is;
+        auto_item struct item is = {0};
 
         if (!request_get_file_name(entry, "id", id, sizeof(id)))
                 return -EINVAL;
         int at = !trash_is_quarantine_id(id)             ? trash
                  : trash_can_trust_quarantined(tree, id) ? tree->work_fd[WORK_DIR_QUARANTINE]
                                                          : -EPERM;
-        int fd = at < 0 ? at : trash_open_entry(at, id, &is);
+        auto_close int fd = trash_open_entry(at, id, &is);
         if (fd < 0)
                 return fd;
-        int error = send_item(r, fd, &is);
-        error = error ? error : send_content(r, fd, is.size);
-        item_destroy(&is);
-        close(fd);
-        return error;
+        int error = r->settings->options.owners == MIRROR_OWNERS_NAME ? trash_send_owners(r->channel, fd, &is)
+                                                                      : 0;
+        if (error)
+                return error;
+        item_encode(channel_begin_message(r->channel, TRASH_MSG_ITEM, ITEM_ENCODED_MAX), &is);
+        channel_end_message(r->channel);
+        return send_content(r, fd, is.size);
 }
 
 void trash_handle_fetch_request(struct mirror_request *r)
@@ -193,7 +182,7 @@ void trash_handle_fetch_request(struct mirror_request *r)
 
         if (!r->channel || !request_open_tree(r, &tree))
                 return;
-        int trash = trash_open(&tree, false);
+        auto_close int trash = trash_open(&tree, false);
         for (size_t i = 0; i < json_array_size(entries) && !r->closed; i++) {
                 int error = send_entry(r, &tree, trash, json_array_get(entries, i));
 
@@ -201,8 +190,6 @@ void trash_handle_fetch_request(struct mirror_request *r)
                                (uint32_t)-error);
                 channel_end_message(r->channel);
         }
-        if (trash >= 0)
-                close(trash);
         tree_close(&tree);
 }
 
@@ -215,14 +202,10 @@ static int remove_quarantined(const struct mirror_tree *tree, const char *id, bo
         text_copy(path, sizeof(path), id);
         for (bool first = true; path[0]; first = false, text_copy(path, sizeof(path), dir)) {
                 const char *name = item_path_split(path, dir);
-                int at = item_path_is_valid(dir, name)
-                                 ? trash_open_directory(tree->work_fd[WORK_DIR_QUARANTINE], dir)
-                                 : -EINVAL;
+                auto_close int at = tree_open_parent(tree->work_fd[WORK_DIR_QUARANTINE], path, &name);
                 int flags = first && !is_directory ? 0 : AT_REMOVEDIR;
                 int error = at < 0 ? at : unlinkat(at, name, flags) == -1 ? -errno : 0;
 
-                if (at >= 0)
-                        close(at);
                 if (error)
                         return flags || error == -ENOENT ? 0 : error;
         }

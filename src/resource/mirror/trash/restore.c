@@ -5,6 +5,7 @@
  * and, if the administrator has to act, "reason". */
 #include "resource/mirror/trash/requests.h"
 
+#include "base/array.h"
 #include "base/io.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -35,28 +36,28 @@
 /* Returns true if any type of file exists at `path` in the mirrored directory. */
 static bool restore_path_exists(const struct mirror_tree *tree, const char *path)
 {
+        auto_close int fd = tree_open_path(tree, path, O_PATH | O_NOFOLLOW);
+
+        return fd >= 0 || fd == -EXDEV;
+}
+
+static void request_scan(struct mirror *m, const char *path)
+{
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(path, dir);
-        int at = tree_open_directory(tree, dir);
-        bool exists = at >= 0 && faccessat(at, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 
-        if (at >= 0)
-                close(at);
-        return exists;
+        primary_request_scan(m, dir, name);
 }
 
 /* Returns true if `path` is a file or link that a restored file of `size` bytes may replace. An empty file
  * replaces no content, because it is usually what a power failure has left of that content. */
 static bool restore_can_replace(const struct mirror_tree *tree, const char *path, uint64_t size)
 {
-        int fd = tree_open_path(tree, path, O_PATH | O_NOFOLLOW);
+        auto_close int fd = tree_open_path(tree, path, O_PATH | O_NOFOLLOW);
         struct stat st;
-        bool can = fd >= 0 && fstat(fd, &st) == 0 &&
-                   (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (size > 0 || st.st_size == 0)));
 
-        if (fd >= 0)
-                close(fd);
-        return can;
+        return fd >= 0 && fstat(fd, &st) == 0 &&
+               (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (size > 0 || st.st_size == 0)));
 }
 
 /* Moves the restored file `temporary` to `path` in the same directory, and quarantines the file that was there.
@@ -66,46 +67,16 @@ static int restore_replace(struct mirror *m, const struct mirror_tree *tree, con
 {
         char dir[ITEM_PATH_SIZE];
         const char *from = item_path_split(temporary, dir), *name = item_path_split(path, dir);
-        struct applier *c = calloc(1, sizeof(*c));
-        int at = c ? tree_open_directory(tree, dir) : -ENOMEM;
+        auto_close int at = tree_open_directory(tree, dir);
         int error = at < 0 ? at : renameat2(at, from, at, name, RENAME_EXCHANGE) == -1 ? -errno : 0;
         bool exchanged = !error;
 
-        if (exchanged) {
-                c->tree = tree;
-                error = apply_move_to_quarantine(c, at, from, path);
-        }
+        if (exchanged)
+                error = quarantine_add(tree, (char[QUARANTINE_GENERATION_SIZE]){""}, at, from, path);
         if (error && at >= 0 && (!exchanged || renameat2(at, from, at, name, RENAME_EXCHANGE) == 0))
                 (void)unlinkat(at, from, 0);
         primary_request_scan(m, dir, from);
         primary_request_scan(m, dir, name);
-        if (at >= 0)
-                close(at);
-        free(c);
-        return error;
-}
-
-/* Returns true if `fd` is the directory that was just created. The owner of the parent could have renamed
- * another user's directory to that name. */
-static bool is_new_directory(int fd, const char *name)
-{
-        struct dir_listing names = {0};
-        struct stat st;
-        bool is_new = fstat(fd, &st) == 0 && st.st_uid == geteuid() &&
-                      dir_listing_read(fd, name, &names) == 0 && names.count == 0;
-
-        dir_listing_free(&names);
-        return is_new;
-}
-
-static int make_directory(int at, const char *name, const struct item *is)
-{
-        if (mkdirat(at, name, 0700) == -1)
-                return -errno;
-        int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        int error = fd == -1 ? -errno : is_new_directory(fd, name) ? apply_file_attributes(fd, is) : -EEXIST;
-        if (fd != -1)
-                close(fd);
         return error;
 }
 
@@ -114,58 +85,13 @@ static int restore_create_root_only_dir(struct mirror *m, const struct mirror_tr
 {
         const struct item is = {
                 .mode = 0700, .uid = geteuid(), .gid = getegid(), .mtime = time(NULL) * NS_PER_SECOND};
-        char dir[ITEM_PATH_SIZE];
-        const char *name = item_path_split(path, dir);
-        int at = tree_open_directory(tree, dir);
+        const char *name;
+        auto_close int at = tree_open_parent(tree->root, path, &name);
+        int error = at < 0 ? at : entry_create(at, name, &is, -1);
 
-        if (at < 0)
-                return at;
-        int error = make_directory(at, name, &is);
-        close(at);
         if (!error)
-                primary_request_scan(m, dir, name);
+                request_scan(m, path);
         return error;
-}
-
-/* Creates a symbolic link. Its owner is set through a descriptor, because the owner of the directory could
- * replace the link in the meantime. */
-static int make_symlink(int at, const char *name, const struct item *is)
-{
-        int64_t rest = (is->mtime % NS_PER_SECOND + NS_PER_SECOND) % NS_PER_SECOND;
-        struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
-                                    {.tv_sec = (is->mtime - rest) / NS_PER_SECOND, .tv_nsec = rest}};
-        char target[ITEM_PATH_SIZE];
-        struct stat st;
-
-        memcpy(target, is->extra, is->extra_size);
-        target[is->extra_size] = '\0';
-        if (symlinkat(target, at, name) == -1)
-                return -errno;
-        int fd = openat(at, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        if (fd == -1)
-                return -errno;
-        int error = fstat(fd, &st) == -1 || !S_ISLNK(st.st_mode) || st.st_uid != geteuid() ? -EEXIST
-                    : fchownat(fd, "", is->uid, is->gid, AT_EMPTY_PATH) == -1              ? -errno
-                                                                                           : 0;
-        close(fd);
-        if (!error)
-                (void)utimensat(at, name, times, AT_SYMLINK_NOFOLLOW);
-        return error;
-}
-
-/* Gives the restored file its name, after the file is complete and on disk. */
-static int install_file(int fd, int at, const char *name, const struct item *is,
-                        struct restored_file *ret_file)
-{
-        int error = apply_file_attributes(fd, is);
-        struct stat st;
-
-        if (error)
-                return error;
-        if (fsync(fd) == -1 || fstat(fd, &st) == -1)
-                return -errno;
-        *ret_file = (struct restored_file){.device = st.st_dev, .inode = st.st_ino, .uid = st.st_uid};
-        return apply_link_open_file(fd, at, name);
 }
 
 /* Processes PROTO_OWNER_NAME messages. Returns the tag of the first other message, or 0 if the connection is
@@ -202,19 +128,18 @@ static int receive_content(struct channel *call, int fd, int error)
 static int receive_entry(struct channel *call, int at, const char *name, const struct item *is,
                          struct restored_file *ret_file)
 {
-        int error = at < 0 ? at : 0, fd = -1;
+        int error = at < 0 ? at : 0;
+        auto_close int fd = -1;
+        struct stat st;
 
         if (!error && is->type == ITEM_FILE) {
                 fd = openat(at, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
                 error = fd == -1 || ftruncate(fd, (off_t)is->size) == -1 ? -errno : 0;
         }
         error = receive_content(call, fd, error);
-        if (!error)
-                error = is->type == ITEM_FILE      ? install_file(fd, at, name, is, ret_file)
-                        : is->type == ITEM_SYMLINK ? make_symlink(at, name, is)
-                                                   : make_directory(at, name, is);
-        if (fd != -1)
-                close(fd);
+        error = error ? error : entry_create(at, name, is, fd);
+        if (!error && fd != -1 && fstat(fd, &st) == 0)
+                *ret_file = (struct restored_file){.device = st.st_dev, .inode = st.st_ino, .uid = st.st_uid};
         return error;
 }
 
@@ -225,7 +150,7 @@ int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, stru
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(path, dir);
         struct reader message;
-        struct item is;
+        auto_item struct item is = {0};
         uint8_t tag = receive_owners(call, owners, &message);
 
         if (tag != TRASH_MSG_ITEM && tag != TRASH_MSG_DONE)
@@ -235,50 +160,31 @@ int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, stru
         item_decode(&message, &is);
         int error = message.failed ? -EBADMSG : id_map_check_restore(owners, &is, why, RESTORE_ERROR_SIZE);
         id_map_translate(owners, &is);
-        int at = error ? error : tree_open_directory(tree, dir);
+        auto_close int at = error ? error : tree_open_directory(tree, dir);
         error = receive_entry(call, at, name, &is, ret_file);
-        if (at >= 0) {
+        if (at >= 0)
                 primary_request_scan(m, dir, name);
-                close(at);
-        }
-        item_destroy(&is);
-        return error;
-}
-
-/* Creates a hard link to the restored file, after checking that `from_name` still refers to it. Otherwise the
- * owner of the source directory could substitute another file, and so get it into a directory to which that
- * user has no access. */
-static int link_restored_file(int from, const char *from_name, const struct restored_file *file, int at,
-                              const char *name)
-{
-        int fd = openat(from, from_name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        struct stat st;
-
-        if (fd == -1)
-                return -errno;
-        bool same = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_dev == file->device &&
-                    st.st_ino == file->inode && st.st_uid == file->uid;
-        int error = same ? apply_link_open_file(fd, at, name) : -ESTALE;
-        close(fd);
         return error;
 }
 
 int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const char *existing,
                       const struct restored_file *file, const char *path)
 {
-        char from_dir[ITEM_PATH_SIZE], dir[ITEM_PATH_SIZE];
-        const char *from_name = item_path_split(existing, from_dir), *name = item_path_split(path, dir);
-        int from = tree_open_directory(tree, from_dir), at = tree_open_directory(tree, dir);
-        int error = from < 0 ? from : at < 0 ? at : link_restored_file(from, from_name, file, at, name);
+        const char *name;
+        auto_close int fd = tree_open_path(tree, existing, O_PATH | O_NOFOLLOW);
+        auto_close int at = fd < 0 ? fd : tree_open_parent(tree->root, path, &name);
+        struct stat st;
 
-        if (!error) {
-                primary_request_scan(m, from_dir, from_name);
-                primary_request_scan(m, dir, name);
-        }
-        if (from >= 0)
-                close(from);
-        if (at >= 0)
-                close(at);
+        if (at < 0)
+                return at;
+        /* The owner of the source directory could substitute another file, and so get it into a directory to
+ * which that user has no access. */
+        if (fstat(fd, &st) == -1 || !S_ISREG(st.st_mode) || st.st_dev != file->device ||
+            st.st_ino != file->inode || st.st_uid != file->uid)
+                return -ESTALE;
+        int error = apply_link_open_file(fd, at, name);
+        request_scan(m, existing);
+        request_scan(m, path);
         return error;
 }
 
@@ -337,16 +243,7 @@ static bool add_candidate(struct restore_job *s, size_t node, json_t *row)
         const char *name = item_path_split(id + offset, dir);
         if (!item_path_is_valid(dir, name) || tree_is_reserved_path(dir, name))
                 return false;
-        if (s->count == s->capacity) {
-                struct restore_candidate *larger =
-                        reallocarray(s->candidate, 2 * s->capacity + 64, sizeof(*larger));
-
-                if (!larger)
-                        return false;
-                s->candidate = larger;
-                s->capacity = 2 * s->capacity + 64;
-        }
-        char *copy = strdup(id);
+        char *copy = ARRAY_RESERVE(s->candidate, s->capacity, s->count + 1) ? strdup(id) : NULL;
         if (copy)
                 s->candidate[s->count++] = (struct restore_candidate){
                         .id = copy,
@@ -356,9 +253,9 @@ static bool add_candidate(struct restore_job *s, size_t node, json_t *row)
                         .quarantined = quarantined,
                         .optional = !wanted || json_get_bool(row, "parent"),
                         .size = strcmp(type, "link") == 0 ? 1 : json_get_integer(row, "size"),
-                        .deleted_ns = json_integer_value(json_object_get(row, "deleted_ns")),
-                        .mtime = json_integer_value(json_object_get(row, "mtime")),
-                        .inode = json_integer_value(json_object_get(row, "inode"))};
+                        .deleted_ns = json_get_integer(row, "deleted_ns"),
+                        .mtime = json_get_integer(row, "mtime"),
+                        .inode = json_get_integer(row, "inode")};
         return copy != NULL;
 }
 
@@ -367,7 +264,7 @@ static bool add_candidate(struct restore_job *s, size_t node, json_t *row)
 static void fetch_node_candidates(struct restore_job *s, size_t node)
 {
         struct mirror_request *r = s->request;
-        json_t *arguments =
+        json_auto_t *arguments =
                 json_pack("{s:s, s:b, s:b, s:b, s:O*}", "operation", "deleted", "restore", true, "all", true,
                           "parents", true, "since_ms", json_object_get(r->arguments, "since_ms"));
         char why[MIRROR_REQUEST_ERROR_SIZE];
@@ -384,7 +281,6 @@ static void fetch_node_candidates(struct restore_job *s, size_t node)
                         why[0] ? why
                                : "that node's list of deleted files is invalid, or too large for the available memory");
         channel_close(call);
-        json_decref(arguments);
 }
 
 /* Numbers the places in which files are kept: the trash and the quarantine of each node. */
@@ -477,7 +373,7 @@ static void drop_unneeded_parents(struct restore_job *s)
 
 static void find_hard_links(struct restore_job *s)
 {
-        json_t *first = json_object();
+        json_auto_t *first = json_object();
         char key[48];
 
         for (size_t i = 0; i < s->count; i++) {
@@ -493,7 +389,6 @@ static void find_hard_links(struct restore_job *s)
                 else
                         json_object_set_new(first, key, json_integer((json_int_t)i));
         }
-        json_decref(first);
 }
 
 static void send_result_row(struct restore_job *s, size_t node, const char *path, const char *state,
@@ -665,7 +560,7 @@ static size_t fetch_and_restore_batch(struct restore_job *s, size_t first)
                 json_array_append_new(entries, encode_entry(&c[end++], &bytes));
         } while (end < s->count && bytes + strlen(c[end].id) < BATCH_BYTES && c[end].node == c[first].node &&
                  !c[end].link && !is_skipped(s, &c[end]) && !restore_path_exists(&s->tree, c[end].path));
-        json_t *arguments = json_pack("{s:s, s:o}", "operation", "fetch-deleted", "entries", entries);
+        json_auto_t *arguments = json_pack("{s:s, s:o}", "operation", "fetch-deleted", "entries", entries);
         struct channel *call = request_send_to_node(
                 s->request->mirror, get_node_field(s, c[first].node, "address"), arguments, why);
         int error = call ? 0 : -ENOTCONN;
@@ -678,7 +573,6 @@ static size_t fetch_and_restore_batch(struct restore_job *s, size_t first)
         }
         channel_close(call);
         id_map_clear(&owners);
-        json_decref(arguments);
         return end;
 }
 
@@ -711,7 +605,7 @@ static void release_from_quarantine(struct restore_job *s, size_t node)
 
         for (size_t i = 0; i < s->count && !why[0];) {
                 json_t *entries = json_array();
-                json_t *arguments = json_pack("{s:s, s:o}", "operation", "discard", "entries", entries);
+                json_auto_t *arguments = json_pack("{s:s, s:o}", "operation", "discard", "entries", entries);
                 size_t bytes = 0;
 
                 for (; i < s->count && (bytes == 0 || bytes + strlen(s->candidate[i].id) < BATCH_BYTES);
@@ -728,7 +622,6 @@ static void release_from_quarantine(struct restore_job *s, size_t node)
                 if (call)
                         json_decref(request_next_remote_row(call, s->request, why));
                 channel_close(call);
-                json_decref(arguments);
         }
         if (why[0])
                 request_fail(s->request, "restored files are still in the quarantine of node %s: %s",

@@ -1,8 +1,12 @@
 /* The layout on disk that the trash and the quarantine share. Other threads may remove files during a walk. */
 #include "resource/mirror/trash/trash.h"
 
+#include "base/array.h"
+#include "base/directory.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
+#include "resource/mirror/apply/apply.h"
 #include "resource/mirror/net/protocol.h"
 #include "resource/mirror/request/format.h"
 
@@ -69,11 +73,6 @@ int trash_open(const struct mirror_tree *tree, bool create)
         }
 }
 
-int trash_open_directory(int trash, const char *id)
-{
-        return tree_open_directory(&(struct mirror_tree){.root = trash}, id);
-}
-
 void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE])
 {
         time_t when = (time_t)seconds;
@@ -99,11 +98,6 @@ static int is_generation_directory(const struct dirent *e)
         return trash_parse_generation_time(e->d_name) >= 0;
 }
 
-static int compare_by_name(const struct dirent **a, const struct dirent **b)
-{
-        return strcmp((*a)->d_name, (*b)->d_name);
-}
-
 static void free_names(struct dirent **names, int count)
 {
         for (int i = 0; i < count; i++)
@@ -114,7 +108,7 @@ static void free_names(struct dirent **names, int count)
 bool trash_find_next_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE])
 {
         struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation_directory, compare_by_name), i = 0;
+        int count = scandirat(trash, ".", &names, is_generation_directory, alphasort), i = 0;
 
         while (i < count && strcmp(names[i]->d_name, after) <= 0)
                 i++;
@@ -155,15 +149,7 @@ struct walk_state {
 
 static void push_directory(struct walk_state *w, const char *id)
 {
-        if (w->count == w->capacity) {
-                char **larger = reallocarray(w->stack, 2 * w->capacity + 16, sizeof(char *));
-
-                if (larger) {
-                        w->stack = larger;
-                        w->capacity = 2 * w->capacity + 16;
-                }
-        }
-        if (w->count < w->capacity && (w->stack[w->count] = strdup(id)))
+        if (ARRAY_RESERVE(w->stack, w->capacity, w->count + 1) && (w->stack[w->count] = strdup(id)))
                 w->count++;
         else
                 w->error = -ENOMEM;
@@ -180,7 +166,7 @@ static void visit_name(struct walk_state *w, int fd, const char *dir, const char
 {
         char id[ITEM_PATH_SIZE];
 
-        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || !item_path_join(dir, name, id))
+        if (!item_path_join(dir, name, id))
                 return;
         struct trash_entry e = entry_from_id(id);
         bool below = request_path_is_below(e.path, w->top);
@@ -206,26 +192,21 @@ static void visit_name(struct walk_state *w, int fd, const char *dir, const char
 static void visit_directory(struct walk_state *w, const char *id)
 {
         struct trash_entry e = entry_from_id(id);
-        int fd = trash_open_directory(w->trash, id);
-        DIR *d = fd < 0 ? NULL : fdopendir(fd);
+        auto_closedir DIR *d = tree_open_stream(w->trash, id);
+        int fd = d ? dirfd(d) : -1;
 
         if (!d || fstat(fd, &e.st) == -1) {
-                w->error = fd == -ENOENT || fd == -ENOTDIR ? w->error : fd < 0 ? fd : -errno;
-        } else {
-                e.deleted = read_times_xattr(fd, TRASH_DELETED_XATTR, &e.deleted_ns, &e.mtime);
-                e.has_attributes =
-                        e.deleted || read_times_xattr(fd, TRASH_PARENT_XATTR, &e.deleted_ns, &e.mtime);
-                /* A directory in the quarantine has its original attributes, unless these were unknown. */
-                e.has_attributes |= w->quarantine && e.path[0] &&
-                                    (e.st.st_uid != geteuid() || (e.st.st_mode & 07777) != 0700);
-                w->stopped = !w->on_entry(w->user, &e);
-                for (const struct dirent *child; !w->stopped && (child = readdir(d));)
-                        visit_name(w, fd, id, child->d_name);
+                w->error = errno == ENOENT || errno == ENOTDIR ? w->error : -errno;
+                return;
         }
-        if (d)
-                closedir(d);
-        else if (fd >= 0)
-                close(fd);
+        e.deleted = read_times_xattr(fd, TRASH_DELETED_XATTR, &e.deleted_ns, &e.mtime);
+        e.has_attributes = e.deleted || read_times_xattr(fd, TRASH_PARENT_XATTR, &e.deleted_ns, &e.mtime);
+        /* A directory in the quarantine has its original attributes, unless these were unknown. */
+        e.has_attributes |=
+                w->quarantine && e.path[0] && (e.st.st_uid != geteuid() || (e.st.st_mode & 07777) != 0700);
+        w->stopped = !w->on_entry(w->user, &e);
+        for (const struct dirent *child; !w->stopped && (child = directory_next(d));)
+                visit_name(w, fd, id, child->d_name);
 }
 
 static int is_quarantine_generation(const struct dirent *e)
@@ -237,8 +218,7 @@ static int walk_generations(struct walk_state *w, const char *prefix)
 {
         struct dirent **names = NULL;
         int count = scandirat(w->trash, ".", &names,
-                              w->quarantine ? is_quarantine_generation : is_generation_directory,
-                              compare_by_name);
+                              w->quarantine ? is_quarantine_generation : is_generation_directory, alphasort);
 
         if (count == -1)
                 return -errno;
@@ -295,57 +275,93 @@ bool trash_can_trust_quarantined(const struct mirror_tree *tree, const char *id)
                !strstr(generation, "-" TRASH_DIRECTORY); /* See quarantine_trash(). */
 }
 
-static int read_link(int fd, struct item *is)
-{
-        is->extra = malloc(ITEM_PATH_SIZE);
-        ssize_t n = is->extra ? readlinkat(fd, "", (char *)is->extra, ITEM_PATH_SIZE - 1) : -1;
-
-        is->extra_size = n > 0 ? (size_t)n : 0;
-        return n == -1 ? -errno : 0;
-}
-
-static int read_item(int fd, struct item *ret_item)
-{
-        int64_t deleted_ns;
-        struct stat st;
-
-        if (fstat(fd, &st) == -1)
-                return -errno;
-        *ret_item = (struct item){.type = S_ISREG(st.st_mode)   ? ITEM_FILE
-                                          : S_ISDIR(st.st_mode) ? ITEM_DIRECTORY
-                                                                : ITEM_SYMLINK,
-                                  .mode = st.st_mode & 07777,
-                                  .uid = st.st_uid,
-                                  .gid = st.st_gid,
-                                  .size = S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0,
-                                  .mtime = item_timespec_ns(&st.st_mtim)};
-        if (ret_item->type == ITEM_SYMLINK)
-                return read_link(fd, ret_item);
-        if (ret_item->type == ITEM_DIRECTORY &&
-            !read_times_xattr(fd, TRASH_DELETED_XATTR, &deleted_ns, &ret_item->mtime))
-                (void)read_times_xattr(fd, TRASH_PARENT_XATTR, &deleted_ns, &ret_item->mtime);
-        return tree_get_xattrs(fd, &ret_item->extra, &ret_item->extra_size);
-}
-
 int trash_open_entry(int trash, const char *id, struct item *ret_item)
 {
-        char dir[ITEM_PATH_SIZE];
-        const char *name = item_path_split(id, dir);
-        int at = item_path_is_valid(dir, name) ? trash_open_directory(trash, dir) : -EINVAL;
+        int fd = entry_open(trash, id, ret_item);
+        int64_t deleted_ns;
 
-        *ret_item = (struct item){0};
-        if (at < 0)
-                return at;
-        int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (fd == -1 && errno == ELOOP)
-                fd = openat(at, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        int error = fd == -1 ? -errno : read_item(fd, ret_item);
-        close(at);
-        if (error && fd != -1) {
-                item_destroy(ret_item);
-                close(fd);
+        if (fd >= 0 && ret_item->type == ITEM_DIRECTORY &&
+            !read_times_xattr(fd, TRASH_DELETED_XATTR, &deleted_ns, &ret_item->mtime))
+                (void)read_times_xattr(fd, TRASH_PARENT_XATTR, &deleted_ns, &ret_item->mtime);
+        return fd;
+}
+
+int trash_make_directories(int store, const struct mirror_tree *tree, const char *id,
+                           trash_new_directory_fn *on_new, const void *user)
+{
+        int fd = tree_open_below(store, id);
+        char part[ITEM_PATH_SIZE];
+
+        if (fd != -ENOENT)
+                return fd;
+        fd = tree_open_below(store, "");
+        for (size_t used = 0, n; id[used] && fd >= 0; used += n + (id[used + n] == '/')) {
+                auto_close int above = fd;
+                auto_item struct item is = {0};
+
+                n = strcspn(id + used, "/");
+                text_format(part, sizeof(part), "%.*s", (int)(used + n), id);
+                bool is_new = mkdirat(above, part + used, 0700) == 0;
+                fd = is_new || errno == EEXIST ? tree_open_below(above, part + used) : -errno;
+                if (!is_new || fd < 0)
+                        continue;
+                auto_close int original = entry_open(tree->root, entry_from_id(part).path, &is);
+                on_new(user, fd, part, original >= 0 && is.type == ITEM_DIRECTORY ? &is : NULL);
         }
-        return error ? error : fd;
+        return fd;
+}
+
+/* --- Adding to the quarantine --- */
+
+#define VERSIONS_MAX 1000 /* of one path under one date */
+
+static void copy_directory_attributes(const void *user, int fd, const char *id, const struct item *original)
+{
+        if (original)
+                (void)apply_file_attributes(fd, original);
+}
+
+static int make_quarantine_directory(const struct mirror_tree *tree, char *generation, int version,
+                                     const char *dir)
+{
+        char id[ITEM_PATH_SIZE], suffix[16] = "";
+        time_t now = time(NULL);
+        struct tm tm;
+
+        if (!generation[0])
+                strftime(generation, QUARANTINE_GENERATION_SIZE, "%Y-%m-%d_%H.%M.%S", localtime_r(&now, &tm));
+        if (version > 0)
+                text_format(suffix, sizeof(suffix), ".%03d", version);
+        if (text_format(id, sizeof(id), "%s%s/%s", generation, suffix, dir) + ITEM_NAME_SIZE >= sizeof(id))
+                return -ENAMETOOLONG;
+        return trash_make_directories(tree->work_fd[WORK_DIR_QUARANTINE], tree, id, copy_directory_attributes,
+                                      NULL);
+}
+
+int quarantine_prepare(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
+                       const char *dir)
+{
+        auto_close int fd = make_quarantine_directory(tree, generation, 0, dir);
+
+        return fd == -ENOSPC || fd == -EDQUOT ? fd : 0;
+}
+
+int quarantine_add(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
+                   int from, const char *file, const char *path)
+{
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(path, dir);
+        int error = faccessat(from, file, F_OK, AT_SYMLINK_NOFOLLOW) == -1 ? -errno : -EEXIST;
+
+        for (int version = 0; version < VERSIONS_MAX && error == -EEXIST; version++) {
+                auto_close int at = make_quarantine_directory(tree, generation, version, dir);
+
+                error = at < 0 ? at : renameat2(from, file, at, name, RENAME_NOREPLACE) == -1 ? -errno : 0;
+                /* A file is in the way of a directory, or an operator has just removed the directory. */
+                if (error == -ENOTDIR || error == -ELOOP || error == -ENOENT)
+                        error = -EEXIST;
+        }
+        return error;
 }
 
 /* --- The names of owners --- */
@@ -353,7 +369,8 @@ int trash_open_entry(int trash, const char *id, struct item *ret_item)
 /* maximum size of TRASH_OWNERS_XATTR; the last IDs of a very long ACL are omitted */
 #define OWNER_RECORD_SIZE      2048
 #define OWNER_LINE_PREFIX_SIZE 16
-#define FD_PATH_SIZE           32
+/* A symbolic link is open with O_PATH, which fsetxattr() does not accept. */
+#define FD_PATH(fd) PATH_FORMAT("/proc/self/fd/%d", fd)
 /* stored for a local ID to which several of the primary's IDs map; ":" cannot be a valid name */
 #define AMBIGUOUS_NAME ":"
 
@@ -363,13 +380,6 @@ struct owner_record {
         struct channel *channel;
         int error;
 };
-
-/* Returns the /proc path of `fd`. A symbolic link is open with O_PATH, which fsetxattr() does not accept. */
-static const char *proc_fd_path(int fd, char path[static FD_PATH_SIZE])
-{
-        text_format(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
-        return path;
-}
 
 static size_t format_owner_line_prefix(const struct identity *i, char key[static OWNER_LINE_PREFIX_SIZE])
 {
@@ -411,13 +421,12 @@ static uint32_t append_owner_name(void *user, bool is_group, uint32_t id)
 void trash_record_owners(struct id_map *replica, int fd, const struct item *is)
 {
         struct owner_record r = {.id_map = replica};
-        char path[FD_PATH_SIZE];
 
         id_map_visit_item_ids(is, append_owner_name, &r);
         if (r.text[0])
-                (void)setxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, strlen(r.text), 0);
+                (void)setxattr(FD_PATH(fd), TRASH_OWNERS_XATTR, r.text, strlen(r.text), 0);
         else
-                (void)removexattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR);
+                (void)removexattr(FD_PATH(fd), TRASH_OWNERS_XATTR);
 }
 
 static uint32_t send_owner_name(void *user, bool is_group, uint32_t id)
@@ -439,9 +448,8 @@ static uint32_t send_owner_name(void *user, bool is_group, uint32_t id)
 int trash_send_owners(struct channel *w, int fd, const struct item *is)
 {
         struct owner_record r = {.channel = w};
-        char path[FD_PATH_SIZE];
 
-        (void)getxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, sizeof(r.text) - 1);
+        (void)getxattr(FD_PATH(fd), TRASH_OWNERS_XATTR, r.text, sizeof(r.text) - 1);
         id_map_visit_item_ids(is, send_owner_name, &r);
         return r.error;
 }
@@ -471,11 +479,8 @@ static int64_t minute_end_ns(const char *log)
 /* Replaces the log by an empty file, which fits on a full disk. */
 static void mark_incomplete(int trash, const char *log)
 {
-        char name[LOG_NAME_SIZE];
-
-        text_format(name, sizeof(name), "%s" INCOMPLETE_SUFFIX, log);
         (void)unlinkat(trash, log, 0);
-        (void)mknodat(trash, name, S_IFREG | 0600, 0);
+        (void)mknodat(trash, PATH_FORMAT("%s" INCOMPLETE_SUFFIX, log), S_IFREG | 0600, 0);
 }
 
 void trash_dropped_add(int trash, const char *path, int64_t deleted_ns, int64_t mtime)
@@ -486,11 +491,9 @@ void trash_dropped_add(int trash, const char *path, int64_t deleted_ns, int64_t 
 
         dropped_count++;
         trash_format_generation(deleted_ns / NS_PER_SECOND, 0, log + strlen(PREFIX));
-        int fd = openat(trash, log, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        auto_close int fd = openat(trash, log, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (fd == -1 || write(fd, record, n) != (ssize_t)n)
                 mark_incomplete(trash, log);
-        if (fd != -1)
-                close(fd);
 }
 
 uint64_t trash_dropped_take_count(void)

@@ -2,17 +2,17 @@
  * (mirror rule M30). */
 #include "resource/mirror/trash/trash.h"
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
+#include "resource/mirror/mirror.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fs.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -29,7 +29,7 @@
 #define TRASH_SHARE_COUNT             1024
 #define TRASH_DIRECTORY_CHARGED_BYTES 4096
 
-struct trash_removal_candidate {
+struct removal_candidate {
         char *id;
         int64_t deleted_ns;
         bool directory;
@@ -38,7 +38,7 @@ struct trash_removal_candidate {
 /* The next entries to be removed from the trash, all of which were deleted in the same minute. A zeroed
  * struct is empty. */
 struct trash_queue {
-        struct trash_removal_candidate *victim;
+        struct removal_candidate *victim;
         size_t count, capacity, next;
 };
 
@@ -63,27 +63,20 @@ struct trash_usage {
 /* --- Queues --- */
 
 /* Adds an entry to `queue`, which is a struct trash_queue. This is a trash_entry_fn. */
-static bool trash_queue_add(void *queue, const struct trash_entry *e)
+static bool queue_add(void *queue, const struct trash_entry *e)
 {
         struct trash_queue *q = queue;
 
-        if (q->count == q->capacity) {
-                struct trash_removal_candidate *larger =
-                        reallocarray(q->victim, 2 * q->capacity + 64, sizeof(*larger));
-
-                if (!larger)
-                        return false;
-                q->victim = larger;
-                q->capacity = 2 * q->capacity + 64;
-        }
-        q->victim[q->count] = (struct trash_removal_candidate){
+        if (!ARRAY_RESERVE(q->victim, q->capacity, q->count + 1))
+                return false;
+        q->victim[q->count] = (struct removal_candidate){
                 .id = strdup(e->id), .deleted_ns = e->deleted_ns, .directory = S_ISDIR(e->st.st_mode)};
         return q->victim[q->count].id && ++q->count;
 }
 
 static int compare_removal_order(const void *a, const void *b)
 {
-        const struct trash_removal_candidate *x = a, *y = b;
+        const struct removal_candidate *x = a, *y = b;
 
         if (x->directory != y->directory)
                 return x->directory - y->directory;
@@ -94,7 +87,7 @@ static int compare_removal_order(const void *a, const void *b)
 /* Sorts the queue for removal: files in the order of their deletion, and directories from the bottom up. If
  * the queue has any file, its directories are dropped from it, because files that enter the trash later may
  * need the attributes of those directories. */
-static void trash_queue_sort(struct trash_queue *q)
+static void queue_sort(struct trash_queue *q)
 {
         if (q->count > 0)
                 qsort(q->victim, q->count, sizeof(*q->victim), compare_removal_order);
@@ -102,7 +95,7 @@ static void trash_queue_sort(struct trash_queue *q)
                 free(q->victim[--q->count].id);
 }
 
-static void trash_queue_clear(struct trash_queue *q)
+static void queue_clear(struct trash_queue *q)
 {
         for (size_t i = 0; i < q->count; i++)
                 free(q->victim[i].id);
@@ -113,7 +106,7 @@ static void trash_queue_clear(struct trash_queue *q)
 /* --- Accounting --- */
 
 /* Returns the number of bytes that a file or directory counts toward the trash's size limit. */
-static int64_t trash_entry_charged_bytes(const struct stat *st)
+static int64_t entry_charged_bytes(const struct stat *st)
 {
         int64_t bytes = st->st_blocks * 512;
 
@@ -124,7 +117,7 @@ static int64_t trash_entry_charged_bytes(const struct stat *st)
 
 /* Returns the index in trash_usage.share to which a deleted file is charged. The index is a hash of the
  * file's owner and of the top-level directory of `path`. */
-static size_t trash_share_index(const char *path, const struct stat *st)
+static size_t share_index(const char *path, const struct stat *st)
 {
         size_t n = strcspn(path, "/");
 
@@ -136,7 +129,7 @@ static struct trash_share *find_share(struct trash_usage *u, const char *id, con
 {
         const char *slash = strchr(id, '/');
 
-        return &u->share[trash_share_index(slash ? slash + 1 : "", st)];
+        return &u->share[share_index(slash ? slash + 1 : "", st)];
 }
 
 static void add_to_share(struct trash_share *s, int64_t bytes, int64_t minute)
@@ -149,32 +142,32 @@ static void add_to_share(struct trash_share *s, int64_t bytes, int64_t minute)
 }
 
 /* Adds an entry's size to the space in use. `id` is the entry's path relative to the trash directory. */
-static void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st)
+static void usage_add(struct trash_usage *u, const char *id, const struct stat *st)
 {
-        u->bytes += trash_entry_charged_bytes(st);
-        add_to_share(find_share(u, id, st), trash_entry_charged_bytes(st), trash_parse_generation_time(id));
+        u->bytes += entry_charged_bytes(st);
+        add_to_share(find_share(u, id, st), entry_charged_bytes(st), trash_parse_generation_time(id));
 }
 
-static void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st)
+static void usage_subtract(struct trash_usage *u, const char *id, const struct stat *st)
 {
         struct trash_share *s = find_share(u, id, st);
-        int64_t cost = trash_entry_charged_bytes(st);
+        int64_t cost = entry_charged_bytes(st);
 
         u->bytes = u->bytes > cost ? u->bytes - cost : 0;
         s->bytes = s->bytes > cost ? s->bytes - cost : 0;
 }
 
-static void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from)
+static void usage_merge(struct trash_usage *to, const struct trash_usage *from)
 {
         to->bytes += from->bytes;
         for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
                 add_to_share(&to->share[i], from->share[i].bytes, from->share[i].oldest_minute);
 }
 
-static void trash_usage_clear(struct trash_usage *u)
+static void usage_clear(struct trash_usage *u)
 {
         for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
-                trash_queue_clear(&u->share[i].queue);
+                queue_clear(&u->share[i].queue);
         memset(u, 0, sizeof(*u));
 }
 
@@ -185,33 +178,29 @@ static void trash_usage_clear(struct trash_usage *u)
  *
  * No symbolic link is followed, because the directories in the trash keep their original owners, who are not
  * trusted. */
-static bool trash_usage_unlink_entry(struct trash_usage *u, int trash,
-                                     const struct trash_removal_candidate *v, bool early)
+static bool usage_unlink_entry(struct trash_usage *u, int trash, const struct removal_candidate *v,
+                               bool early)
 {
-        const char *id = v->id;
-        char dir[ITEM_PATH_SIZE];
-        const char *name = item_path_split(id, dir);
-        int at = trash_open_directory(trash, dir);
+        const char *id = v->id, *name;
+        auto_close int at = tree_open_parent(trash, id, &name);
         struct stat st;
 
         if (at < 0)
                 return at == -ENOENT;
-        bool removed = fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-                       unlinkat(at, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) == 0;
-        bool gone = removed || errno == ENOENT;
-        close(at);
-        if (removed)
-                trash_usage_subtract(u, id, &st);
-        if (removed && early && !S_ISDIR(st.st_mode))
+        if (fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == -1 ||
+            unlinkat(at, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) == -1)
+                return errno == ENOENT;
+        usage_subtract(u, id, &st);
+        if (early && !S_ISDIR(st.st_mode))
                 trash_dropped_add(trash, id + TRASH_GENERATION_SIZE, v->deleted_ns,
                                   item_timespec_ns(&st.st_mtim));
-        return gone;
+        return true;
 }
 
 /* Returns true if a new entry of `cost` bytes can fit within the trash's size `limit`, if necessary after
  * evicting other entries. `share` identifies the entry's user and top-level directory. Every other share may
  * keep up to `cost` bytes, so that one large file cannot displace all files of other users. */
-static bool trash_usage_can_fit(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit)
+static bool usage_can_fit(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit)
 {
         int64_t needed = cost;
 
@@ -231,9 +220,9 @@ struct share_selection {
 static bool enqueue_if_selected(void *user, const struct trash_entry *e)
 {
         const struct share_selection *l = user;
-        size_t share = trash_share_index(e->path, &e->st);
+        size_t share = share_index(e->path, &e->st);
 
-        return !l->selected[share] || trash_queue_add(&l->usage->share[share].queue, e);
+        return !l->selected[share] || queue_add(&l->usage->share[share].queue, e);
 }
 
 /* Queues for eviction the oldest files of `largest`, the share (user and top-level directory) that uses the
@@ -250,14 +239,14 @@ static void fill_eviction_queues(struct trash_usage *u, int trash, const struct 
                 l.selected[i] = !s->queue_valid && s->oldest_minute == largest->oldest_minute &&
                                 s->bytes >= largest->bytes / 2;
                 if (l.selected[i])
-                        trash_queue_clear(&s->queue);
+                        queue_clear(&s->queue);
         }
         trash_format_generation(largest->oldest_minute, 0, prefix);
         prefix[TRASH_GENERATION_SIZE - 2] = '\0';
         (void)trash_walk(trash, prefix, "", enqueue_if_selected, &l);
         for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
                 if (l.selected[i]) {
-                        trash_queue_sort(&u->share[i].queue);
+                        queue_sort(&u->share[i].queue);
                         u->share[i].queue_valid = true;
                 }
 }
@@ -271,9 +260,10 @@ static void advance_oldest_minute(struct trash_share *s, int trash)
         s->oldest_minute =
                 trash_find_next_generation(trash, last, next) ? trash_parse_generation_time(next) : 0;
         s->queue_valid = false;
-        trash_queue_clear(&s->queue);
+        queue_clear(&s->queue);
 }
 
+/* In the comparison, `share` is also charged `cost` bytes for the entry that is about to be added. */
 static struct trash_share *find_largest_share(struct trash_usage *u, size_t share, int64_t cost)
 {
         struct trash_share *largest = NULL;
@@ -290,12 +280,12 @@ static struct trash_share *find_largest_share(struct trash_usage *u, size_t shar
         return largest;
 }
 
-/* Works like trash_usage_evict(), but touches only this share. */
-static bool trash_usage_evict_from_share(struct trash_usage *u, int trash, size_t share)
+/* Tries to remove the oldest entry of a share. Returns false if there is nothing left to try. */
+static bool usage_evict_from_share(struct trash_usage *u, int trash, struct trash_share *s)
 {
-        for (struct trash_share *s = &u->share[share]; s->oldest_minute;) {
+        while (s->oldest_minute) {
                 if (s->queue.next < s->queue.count) {
-                        if (trash_usage_unlink_entry(u, trash, &s->queue.victim[s->queue.next++], true))
+                        if (usage_unlink_entry(u, trash, &s->queue.victim[s->queue.next++], true))
                                 s->queue_valid = false;
                         return true;
                 }
@@ -304,17 +294,6 @@ static bool trash_usage_evict_from_share(struct trash_usage *u, int trash, size_
                 else
                         fill_eviction_queues(u, trash, s);
         }
-        return false;
-}
-
-/* Tries to remove the oldest entry of the share (user and top-level directory) that uses the most space. In
- * this comparison, `share` is also charged `cost` bytes for the entry that is about to be added. Returns
- * false if there is nothing left to try. */
-static bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost)
-{
-        for (struct trash_share *s; (s = find_largest_share(u, share, cost));)
-                if (trash_usage_evict_from_share(u, trash, (size_t)(s - u->share)))
-                        return true;
         return false;
 }
 
@@ -352,22 +331,23 @@ struct trash {
         char skip_through[TRASH_GENERATION_SIZE];
 };
 
-/* The tree and the ID mapping that a deleted entry comes from. */
+/* The trash that receives a deleted entry, and the tree and the ID mapping that the entry comes from. */
 struct entry_origin {
+        struct trash *trash;
         const struct mirror_tree *tree;
         struct id_map *id_map;
 };
 
 static void add_usage(struct trash *t, const char *id, const struct stat *st)
 {
-        trash_usage_add(&t->used, id, st);
-        trash_usage_add(&t->added, id, st);
+        usage_add(&t->used, id, st);
+        usage_add(&t->added, id, st);
 }
 
 static void subtract_usage(struct trash *t, const char *id, const struct stat *st)
 {
-        trash_usage_subtract(&t->used, id, st);
-        trash_usage_subtract(&t->added, id, st);
+        usage_subtract(&t->used, id, st);
+        usage_subtract(&t->added, id, st);
 }
 
 /* Returns true if the file system can take `bytes` more and still has the free space and inodes that the
@@ -394,19 +374,19 @@ static void fill_expiry_queue(struct trash *t)
 
         if (t->minute[0] && !t->made_progress)
                 text_format(t->skip_through, sizeof(t->skip_through), "%s~", t->minute);
-        trash_queue_clear(&t->queue);
+        queue_clear(&t->queue);
         t->made_progress = false;
         if (!trash_find_next_generation(t->dir, t->skip_through, t->minute)) {
                 t->minute[0] = '\0';
                 t->oldest_ns = INT64_MAX;
                 if (!t->skip_through[0])
-                        trash_usage_clear(&t->used);
+                        usage_clear(&t->used);
                 return;
         }
         t->oldest_ns = trash_parse_generation_time(t->minute) * NS_PER_SECOND;
         t->minute[TRASH_GENERATION_SIZE - 2] = '\0';
-        (void)trash_walk(t->dir, t->minute, "", trash_queue_add, q);
-        trash_queue_sort(q);
+        (void)trash_walk(t->dir, t->minute, "", queue_add, q);
+        queue_sort(q);
 }
 
 /* Removes the oldest entry if it was deleted at `until_ns` or earlier. Returns false if there is no such
@@ -418,10 +398,10 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
                         fill_expiry_queue(t);
                         continue;
                 }
-                const struct trash_removal_candidate *v = &t->queue.victim[t->queue.next];
+                const struct removal_candidate *v = &t->queue.victim[t->queue.next];
                 if (v->deleted_ns > until_ns)
                         return false;
-                t->made_progress |= trash_usage_unlink_entry(&t->used, t->dir, v, until_ns == INT64_MAX);
+                t->made_progress |= usage_unlink_entry(&t->used, t->dir, v, until_ns == INT64_MAX);
                 t->queue.next++;
                 return true;
         }
@@ -432,8 +412,10 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
  * new entry's user and top-level directory. Returns false if there is nothing to remove. */
 static bool evict_entry(struct trash *t, size_t share, int64_t cost)
 {
-        return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
-               remove_oldest(t, INT64_MAX);
+        for (struct trash_share *s; t->dir != -1 && (s = find_largest_share(&t->used, share, cost));)
+                if (usage_evict_from_share(&t->used, t->dir, s))
+                        return true;
+        return remove_oldest(t, INT64_MAX);
 }
 
 /* Removes one entry if it was deleted by `until_ns`, if the trash exceeds `limit`, or if the disk has no room
@@ -465,19 +447,18 @@ void trash_reclaim_space(struct trash *t, uint64_t bytes)
 
 void trash_shrink_share(struct trash *t, const char *path, uid_t uid)
 {
-        size_t index = trash_share_index(path, &(struct stat){.st_uid = uid});
-        const struct trash_share *share = &t->used.share[index];
+        struct trash_share *share = &t->used.share[share_index(path, &(struct stat){.st_uid = uid})];
 
         pthread_mutex_lock(&t->lock);
         for (int64_t half = share->bytes / 2; t->dir != -1 && share->bytes > half;)
-                if (!trash_usage_evict_from_share(&t->used, t->dir, index))
+                if (!usage_evict_from_share(&t->used, t->dir, share))
                         break;
         pthread_mutex_unlock(&t->lock);
 }
 
 static bool count_entry_usage(void *user, const struct trash_entry *e)
 {
-        trash_usage_add(user, e->id, &e->st);
+        usage_add(user, e->id, &e->st);
         return true;
 }
 
@@ -491,7 +472,7 @@ static void recount_used_space_if_due(struct trash *t)
                           : -1;
         if (dir != -1) {
                 t->recount_ns = clock_now_ns(CLOCK_REALTIME) + RECOUNT_INTERVAL_NS;
-                trash_usage_clear(&t->added);
+                usage_clear(&t->added);
         }
         pthread_mutex_unlock(&t->lock);
         if (dir == -1)
@@ -500,12 +481,12 @@ static void recount_used_space_if_due(struct trash *t)
         (void)trash_walk(dir, "", "", count_entry_usage, &total);
         close(dir);
         pthread_mutex_lock(&t->lock);
-        trash_usage_clear(&t->used);
-        trash_usage_merge(&t->used, &total);
-        trash_usage_merge(&t->used, &t->added);
+        usage_clear(&t->used);
+        usage_merge(&t->used, &total);
+        usage_merge(&t->used, &t->added);
         t->skip_through[0] = t->minute[0] = '\0';
         t->oldest_ns = 0;
-        trash_queue_clear(&t->queue);
+        queue_clear(&t->queue);
         pthread_mutex_unlock(&t->lock);
 }
 
@@ -530,7 +511,6 @@ static void *run_cleanup_thread(void *user)
 struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
 {
         struct trash *t = calloc(1, sizeof(*t));
-        pthread_t thread;
 
         if (!t)
                 return NULL;
@@ -538,7 +518,7 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
         t->limit = keep_ms ? size_limit : 0;
         t->dir = -1;
         pthread_mutex_init(&t->lock, NULL);
-        if (pthread_create(&thread, NULL, run_cleanup_thread, t) == 0 && pthread_detach(thread) == 0)
+        if (mirror_start_thread(run_cleanup_thread, t) == 0)
                 return t;
         free(t);
         return NULL;
@@ -546,23 +526,20 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
 
 static void attach_to_tree(struct trash *t, const struct mirror_tree *tree, bool create)
 {
-        int dir = tree->root == -1 ? -1 : trash_open(tree, create);
+        auto_close int dir = tree->root == -1 ? -1 : trash_open(tree, create);
         struct stat old, new;
 
         if (dir < 0 && t->dir == -1)
                 return;
         if (dir >= 0 && t->dir != -1 && fstat(dir, &new) == 0 && fstat(t->dir, &old) == 0 &&
-            old.st_dev == new.st_dev && old.st_ino == new.st_ino) {
-                close(dir);
+            tree_is_same_file(&old, &new))
                 return;
-        }
-        if (t->dir != -1)
-                close(t->dir);
-        t->dir = dir < 0 ? -1 : dir;
-        trash_usage_clear(&t->used);
+        cleanup_close(&t->dir);
+        t->dir = dir < 0 ? -1 : take_fd(&dir);
+        usage_clear(&t->used);
         t->recount_ns = t->oldest_ns = 0;
         t->skip_through[0] = t->minute[0] = '\0';
-        trash_queue_clear(&t->queue);
+        queue_clear(&t->queue);
 }
 
 void trash_attach(struct trash *t, const struct mirror_tree *tree)
@@ -577,14 +554,11 @@ void trash_attach(struct trash *t, const struct mirror_tree *tree)
 
 static void record_owners(const struct trash *t, const struct entry_origin *o, const char *id)
 {
-        struct item is;
-        int fd = o->id_map && o->id_map->by_name ? trash_open_entry(t->dir, id, &is) : -1;
+        auto_item struct item is = {0};
+        auto_close int fd = o->id_map && o->id_map->by_name ? entry_open(t->dir, id, &is) : -1;
 
-        if (fd < 0)
-                return;
-        trash_record_owners(o->id_map, fd, &is);
-        item_destroy(&is);
-        close(fd);
+        if (fd >= 0)
+                trash_record_owners(o->id_map, fd, &is);
 }
 
 /* Gives the directory `id` in the trash the attributes `is`, and marks it with TRASH_DELETED_XATTR or
@@ -609,47 +583,16 @@ static void store_directory_attributes(struct trash *t, const struct entry_origi
         add_usage(t, id, &after);
 }
 
-/* Counts the space of a directory that was just created in the trash to hold deleted entries, and copies the
- * attributes of the corresponding directory in the tree. If that directory is renamed later, a restore needs
- * these attributes to create it again. */
-static void init_parent_directory(struct trash *t, const struct entry_origin *o, int fd, const char *id)
+/* Counts and describes a directory that was just created to hold deleted entries. */
+static void init_parent_directory(const void *user, int fd, const char *id, const struct item *original)
 {
-        const char *slash = strchr(id, '/');
+        const struct entry_origin *o = user;
         struct stat st;
-        struct item is;
 
         if (fstat(fd, &st) == 0)
-                add_usage(t, id, &st);
-        int original = slash ? trash_open_entry(o->tree->root, slash + 1, &is) : -1;
-        if (original < 0)
-                return;
-        if (is.type == ITEM_DIRECTORY)
-                store_directory_attributes(t, o, fd, id, &is, TRASH_PARENT_XATTR);
-        item_destroy(&is);
-        close(original);
-}
-
-/* Returns a descriptor of the directory `id`, which is created with its parents if necessary, or a negative
- * errno. */
-static int make_directories(struct trash *t, const struct entry_origin *o, const char *id)
-{
-        int fd = trash_open_directory(t->dir, id);
-        char part[ITEM_PATH_SIZE];
-
-        if (fd != -ENOENT)
-                return fd;
-        fd = trash_open_directory(t->dir, "");
-        for (size_t used = 0, n; id[used] && fd >= 0; used += n + (id[used + n] == '/')) {
-                n = strcspn(id + used, "/");
-                text_format(part, sizeof(part), "%.*s", (int)(used + n), id);
-                bool is_new = mkdirat(fd, part + used, 0700) == 0;
-                int below = trash_open_directory(fd, part + used);
-                close(fd);
-                fd = below;
-                if (is_new && fd >= 0)
-                        init_parent_directory(t, o, fd, part);
-        }
-        return fd;
+                add_usage(o->trash, id, &st);
+        if (original)
+                store_directory_attributes(o->trash, o, fd, id, original, TRASH_PARENT_XATTR);
 }
 
 /* Opens or creates `dir` below the trash directory for the current minute. A minute has several such
@@ -670,38 +613,14 @@ static int open_dir_in_current_generation(struct trash *t, const struct entry_or
          * progress, because fill_expiry_queue() would otherwise skip this minute's files as impossible to
          * remove. */
         t->made_progress = true;
-        return make_directories(t, o, id);
-}
-
-static int copy_content(int from, int to, off_t size)
-{
-        if (ioctl(to, FICLONE, from) == 0)
-                return 0;
-        if (size > COPY_BYTES_MAX)
-                return -EFBIG;
-        for (ssize_t n; size > 0; size -= n)
-                if ((n = copy_file_range(from, NULL, to, NULL, (size_t)size, 0)) <= 0)
-                        return n == 0 ? -EIO : -errno;
-        return 0;
+        return trash_make_directories(t->dir, o->tree, id, init_parent_directory, o);
 }
 
 static int copy_file_to(int at, const char *file, int dir, const char *name)
 {
-        struct item is;
-        int from = trash_open_entry(at, file, &is);
+        auto_close int from = tree_open_entry(at, file);
 
-        if (from < 0)
-                return from;
-        int to = is.type == ITEM_FILE ? openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600) : -1;
-        int error = to == -1 ? -EOPNOTSUPP : copy_content(from, to, (off_t)is.size);
-        error = error ? error : apply_file_attributes(to, &is);
-        if (!error)
-                error = fsync(to) == -1 ? -errno : apply_link_open_file(to, dir, name);
-        if (to != -1)
-                close(to);
-        close(from);
-        item_destroy(&is);
-        return error;
+        return from < 0 ? -EOPNOTSUPP : entry_copy_file(from, dir, name, COPY_BYTES_MAX);
 }
 
 /* Moves or copies the file into the trash directory for the current minute and `digit`. Fails if the path
@@ -711,7 +630,8 @@ static int store_file(struct trash *t, const struct entry_origin *o, int digit, 
 {
         char dir[ITEM_PATH_SIZE], parent[ITEM_PATH_SIZE], id[ITEM_PATH_SIZE];
         const char *name = item_path_split(path, dir);
-        int fd = open_dir_in_current_generation(t, o, digit, dir, parent), error = -EXDEV;
+        auto_close int fd = open_dir_in_current_generation(t, o, digit, dir, parent);
+        int error = -EXDEV;
         struct stat st;
 
         if (fd < 0)
@@ -728,7 +648,6 @@ static int store_file(struct trash *t, const struct entry_origin *o, int digit, 
                 record_owners(t, o, id);
         if (!error && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
                 add_usage(t, id, &st);
-        close(fd);
         return error;
 }
 
@@ -742,12 +661,12 @@ static bool is_name_conflict(int error)
 static bool make_space_for_entry(struct trash *t, const struct mirror_tree *tree, const char *path,
                                  const struct stat *st)
 {
-        size_t share = trash_share_index(path, st);
-        int64_t cost = trash_entry_charged_bytes(st);
+        size_t share = share_index(path, st);
+        int64_t cost = entry_charged_bytes(st);
 
         if (t->dir == -1)
                 attach_to_tree(t, tree, true);
-        if (!trash_usage_can_fit(&t->used, share, cost, t->limit) ||
+        if (!usage_can_fit(&t->used, share, cost, t->limit) ||
             strlen(path) + TRASH_GENERATION_SIZE + 2 > ITEM_PATH_SIZE)
                 return false;
         while (t->dir != -1 && (t->used.bytes + cost > t->limit || !has_free_space(t, 0)))
@@ -759,7 +678,7 @@ static bool make_space_for_entry(struct trash *t, const struct mirror_tree *tree
 bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_map *owners, int at,
                     const char *file, const char *path, bool copy)
 {
-        const struct entry_origin o = {.tree = tree, .id_map = owners};
+        const struct entry_origin o = {.trash = t, .tree = tree, .id_map = owners};
         int error = -EEXIST;
         struct stat st;
 
@@ -780,17 +699,15 @@ bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_m
 void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct id_map *owners,
                          const char *path, const struct item *is)
 {
-        const struct entry_origin o = {.tree = tree, .id_map = owners};
+        const struct entry_origin o = {.trash = t, .tree = tree, .id_map = owners};
         char id[ITEM_PATH_SIZE];
-        int fd = -EEXIST;
+        auto_close int fd = -EEXIST;
 
         pthread_mutex_lock(&t->lock);
         if (make_space_for_entry(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
                 for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(fd); digit++)
                         fd = open_dir_in_current_generation(t, &o, digit, path, id);
-        if (fd >= 0) {
+        if (fd >= 0)
                 store_directory_attributes(t, &o, fd, id, is, TRASH_DELETED_XATTR);
-                close(fd);
-        }
         pthread_mutex_unlock(&t->lock);
 }

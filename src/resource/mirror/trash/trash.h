@@ -12,10 +12,11 @@
  * system needs. Any thread may call these functions. */
 #pragma once
 
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/fs/id_map.h"
-#include "resource/mirror/fs/tree.h"
 
-#define TRASH_GENERATION_SIZE 19 /* size of "2026-12-27_07.48.0" with its null byte */
+#define TRASH_GENERATION_SIZE      19 /* size of "2026-12-27_07.48.0" with its null byte */
+#define QUARANTINE_GENERATION_SIZE 64
 
 struct trash;
 
@@ -65,9 +66,6 @@ typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* returns
 /* Opens the trash directory. Returns a descriptor or a negative errno. If another user can write to the
  * directory, its contents cannot be trusted, and it is first moved to the quarantine directory. */
 int trash_open(const struct mirror_tree *tree, bool create);
-/* Opens the directory `id` below `trash` without following symbolic links. Returns a descriptor or a negative
- * errno. */
-int trash_open_directory(int trash, const char *id);
 /* Formats the name of a generation, the trash subdirectory for the files deleted in one minute. `digit`
  * distinguishes repeated deletions of the same path in that minute. */
 void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE]);
@@ -89,9 +87,24 @@ bool trash_can_trust_quarantined(const struct mirror_tree *tree, const char *id)
 /* Finds the first per-minute trash directory (generation) whose name sorts after `after`. Returns false if
  * there is none. */
 bool trash_find_next_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE]);
-/* Opens the trash entry with the path `id`, and reads its attributes. Returns a descriptor, which is readable
- * if the entry is a file, or a negative errno. */
+/* Works like entry_open(), but a directory has the mtime that it had in the tree. */
 int trash_open_entry(int trash, const char *id, struct item *ret_item);
+/* `original` describes the corresponding directory of the tree, and is NULL if there is none. A restore needs
+ * these attributes if that directory is renamed later. */
+typedef void trash_new_directory_fn(const void *user, int fd, const char *id, const struct item *original);
+/* Opens the directory `id` of the trash or quarantine `store`, and creates it with its parents if necessary.
+ * Returns a descriptor or a negative errno. */
+int trash_make_directories(int store, const struct mirror_tree *tree, const char *id,
+                           trash_new_directory_fn *on_new, const void *user);
+
+/* Moves `file` from the directory `from` into the quarantine, under its former path. An empty `generation` is
+ * set to the present time. Returns 0 or a negative errno. */
+int quarantine_add(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
+                   int from, const char *file, const char *path);
+/* Creates the directories that are needed to quarantine a file of the tree's directory `dir`. Returns 0, or a
+ * negative errno if there is no space for them. */
+int quarantine_prepare(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
+                       const char *dir);
 
 /* --- The names of owners ---
  *

@@ -31,9 +31,8 @@ REMOVALS = [
      "tree_metadata_verify_identity(&mirror_main.metadata, &m->tree, m->manifest, mark, known)", "true",
      "program another_directory_is_not_told"),
     ("M2", "files are accessed by path instead of through the open directory", "fs/tree.c",
-     "        long fd = syscall(SYS_openat2, t->root, path, &how, sizeof(how));\n",
-     "        int at = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);\n"
-     "        long fd = syscall(SYS_openat2, at, path, &how, sizeof(how));\n        close(at);\n",
+     "        return open_beneath(t->root, path, flags);\n",
+     "        auto_close int at = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);\n        return open_beneath(at, path, flags);\n",
      "scenarios unmounted_in_mid_look"),
     ("M2", "an unreadable directory is treated as empty", "scan/scan.c",
      "        if (error) {\n                if (fd >= 0)\n",
