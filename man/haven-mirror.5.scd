@@ -17,9 +17,8 @@ group web {
 
 # DESCRIPTION
 
-A *mirror* section replicates a directory asynchronously. Applications change the files on the primary, the node that runs the group, and
-the other nodes apply the changes shortly afterward. When the primary fails, a replica takes over with its copy of the files. Neither a
-shared disk nor fencing is required.
+A *mirror* section replicates a directory asynchronously. Applications write on the primary, the node that runs the group, and not even
+_fsync_(2) waits for a replica. When the primary fails, a replica takes over with its copy. No shared disk or fencing is required.
 
 Each file is replaced atomically on a replica, except that appends and changes of attributes are applied in place. Permissions, owners,
 timestamps, links, ACLs and user extended attributes are replicated with the file. Changes that span several files are not atomic, so a
@@ -52,7 +51,7 @@ A *mirror* _DIRECTORY_ section replicates that directory tree, which must exist 
 	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
 
 *exclude* = _LIST_
-	Patterns of paths that are neither sent nor deleted (see *EXCLUDED PATHS*). The setting can be repeated. Up to 512 patterns of
+	Patterns of paths that each server keeps for itself (see *EXCLUDED PATHS*). The setting can be repeated. Up to 512 patterns of
 	8 kB in total are allowed. Default: none.
 
 *scrub* = _TIME_
@@ -288,24 +287,24 @@ While a node runs the group, the directory is read-only on all other nodes, even
 stops on a replica, the directory becomes writable again.
 
 A program that already had a file open can continue to write, and *haven status* reports it. The directory also stays writable if it
-contains a mount point or its path is a symbolic link. In these cases, changed files are quarantined.
+contains a mount point, if its path is a symbolic link, and with some *EXCLUDED PATHS*. Changed files are then quarantined.
 
 A program that was started on a replica might still see the read-only mount after a promotion. If it is a systemd service with the directory
 in *ReadWritePaths=* or *BindPaths=*, haven restores its access with *systemctl bind* (systemd 248), unless that would hide another mount or
 override *NoExecPaths=*.
 
-haven does not change other programs' mounts, which might be meant to be read-only. *haven health* reports each program on the primary that
-still sees the directory as read-only, or whose working directory was in it, so that _getcwd_(3) fails. Restart the program, and preferably
-make it a resource of the group. If it must run on all nodes, list the parent directory in *ReadWritePaths=*, or bind-mount the parent with
-_rslave_.
+*haven health* reports any other program on the primary that still sees the directory as read-only, or has lost its working directory there.
+Restart the program, and preferably make it a resource of the group. If it must run on all nodes, list the parent directory in
+*ReadWritePaths=*, or bind-mount the parent with _rslave_.
 
 # EXCLUDED PATHS
 
-The patterns of the *exclude* setting follow the rules of *gitignore*(5). Write each pattern in double quotes.
+The patterns of the *exclude* setting follow the rules of *gitignore*(5). Write each pattern in double quotes. *haven check* warns of a
+malformed pattern, and of one that begins with the path of the mirror.
 
 ```
 exclude = {"\*.log", "!audit.log"}
-exclude = "/var/cache/\*"
+exclude = "/cache/\*"
 ```
 
 - A pattern with a slash at the beginning or in the middle is relative to the mirrored directory. Any other pattern matches a name at
@@ -316,15 +315,18 @@ exclude = "/var/cache/\*"
 - A leading exclamation mark includes a path that an earlier pattern excluded, unless a directory above the path is excluded. The last
   matching pattern decides.
 
-An excluded directory is not created on the replicas, so exclude only the contents of one that an application needs. Excluded paths are
-read-only on the replicas too.
+An excluded directory is not created on the replicas, so exclude only the contents of one that an application needs.
+
+Excluded paths are writable on replicas and receivers. The other paths stay read-only if every pattern covers one whole directory:
+"/cache/\*", or "/cache/" once that directory exists on the replica. The directory is then a mount point there. Any other pattern turns the
+write protection off; the replica then undoes local changes to replicated paths, and quarantines the changed files.
 
 When you add a pattern, each node keeps the matching files that it has. When you remove a pattern, the primary's files are replicated, and
 the replicas quarantine their own files where these differ. A replica cannot take over until it has received the files that are no longer
 excluded. While the patterns of two nodes differ, a path that either excludes is left alone.
 
-A replica keeps a deleted or renamed directory as long as it contains excluded files, and quarantines them if they get in the way of a
-replicated file.
+When the primary deletes or renames a directory, each replica quarantines its excluded files in that directory. A directory stays if it
+contains a mount point, a database directory or a special file.
 
 # INITIAL SYNCHRONIZATION
 
@@ -352,12 +354,9 @@ least 10 files), or by 100,000 files. Replication continues. The problem ends wh
 haven neither merges nor discards changes that conflict with the primary's files: those that were made on a replica, and those that a former
 primary had not sent. It moves the files into quarantine on the node that has them.
 
-The quarantine is in the directory _.haven_ next to the mirrored directory, or inside it if that is a mount point or a btrfs subvolume.
-*haven files* lists the files, which are never removed automatically.
-
-The problem *mirror-files-quarantined* lasts until the last file is restored, discarded or deleted manually. These commands do not reach a
-receiver. A node that has no space to quarantine a file leaves the file in place, and reports the change as failed. The quarantine of a
-receiver is reported as *mirror-receiver-warning* until you empty it on the receiver.
+The quarantine is the directory _aside_ next to _deleted_ (see *DELETED FILES*), and is never emptied automatically. Its files raise
+*mirror-files-quarantined*, or *mirror-receiver-warning* on a receiver, where you must remove them manually. A node that has no space to
+quarantine a file leaves the file in place, and reports the change as failed.
 
 # VERIFICATION
 
@@ -487,18 +486,6 @@ Hard links between symbolic links are replicated as separate symbolic links.
 
 btrfs subvolumes are replicated as ordinary directories, and quota project IDs are not replicated. A replica keeps its own. Updating a file
 in such a subvolume or project is slower, and briefly uses a temporary name that begins with _.haven-_.
-
-# EXAMPLES
-
-A GlusterFS volume that three nodes mount at _/srv/pictures_:
-
-```
-group shared {
-	nodes = {alpha, beta, gamma}
-	everywhere = yes
-	gluster pictures { }
-}
-```
 
 # SEE ALSO
 

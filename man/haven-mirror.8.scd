@@ -22,9 +22,8 @@ While the service runs, the directory is read-only and changed files are quarant
 
 # CONFIGURATION
 
-*haven files --receiver* generates the configuration file. Its key lets this receiver fetch the files, but not send any or act as a node.
-The key is derived from the cluster key, so generate the file again after you change the cluster key. The file must be accessible only to
-its owner.
+List the server in the mirror's *receivers*, and generate its file on a node with *haven files --receiver* _NAME_. The file must be
+accessible only to its owner. Its key can only fetch files. Generate the file again after you change the cluster key.
 
 Besides _name_, _owners_ (the addresses of the nodes), _port_ and _key_, a *mirror* section accepts *exclude*, *scrub*, *scrub-rate*,
 *keep-deleted*, *keep-deleted-size*, *on-change*, *on-change-delay*, *security-attributes*, and the cluster's *owners* under the name
@@ -42,9 +41,7 @@ You can make two kinds of changes to the generated file:
 	The configuration file. Default: _/etc/haven/mirror.conf_.
 
 *--state-dir* _DIR_
-	The directory in which the receiver records the state of the mirrored files. If the contents of this directory are lost, the receiver
-	scans all mirrored files again.
-	Default: _/var/lib/haven-mirror_.
+	The directory of the manifests. If they are lost, the receiver scans all files again. Default: _/var/lib/haven-mirror_.
 
 *--force* _DIRECTORY_
 	Declares that _DIRECTORY_ is on a new disk, so that all files are copied from the primary again.
@@ -55,21 +52,6 @@ You can make two kinds of changes to the generated file:
 # EXIT STATUS
 
 0 for success, 1 for an error at run time, and 2 for an invalid configuration file or command line.
-
-# EXAMPLES
-
-Allow two receivers in the cluster's configuration:
-
-```
-mirror /srv/www { receivers = {web3, web4} }
-```
-
-Run these commands on a cluster node to set up the receiver web3:
-
-```
-haven files --receiver web3 | ssh web3 'umask 077; mkdir -p /etc/haven /srv/www; cat >/etc/haven/mirror.conf'
-ssh web3 systemctl enable --now haven-mirror
-```
 
 # SEE ALSO
 

@@ -286,14 +286,20 @@ static void start_role_thread(enum mirror_goal goal)
 static void update_write_protection(void)
 {
         const struct mirror_tree *t = &mirror_main.mirror.tree;
-        bool on = mirror_main.desired.goal == MIRROR_GOAL_REPLICA && mirror_main.desired.owner[0];
+        const char *exclude = mirror_main.mirror.options.exclude;
+        bool on = mirror_main.desired.goal == MIRROR_GOAL_REPLICA && mirror_main.desired.owner[0] &&
+                  write_protect_is_possible(t, exclude);
         int64_t now = mirror_now_ms();
 
-        if (t->root == -1 || mirror_main.running_role == MIRROR_GOAL_PRIMARY ||
-            (on == mirror_main.write_protected && now < mirror_main.protect_check_at))
+        if (t->root == -1 || mirror_main.running_role == MIRROR_GOAL_PRIMARY)
                 return;
+        bool due = on != mirror_main.write_protected || now >= mirror_main.protect_check_at;
         bool search = on && (!mirror_main.write_protected || mirror_main.writer[0]);
-        int error = write_protect_set(t, on);
+        int error = due ? write_protect_set(t, on) : 0;
+        if (on && !error)
+                write_protect_exempt_excluded(t, exclude);
+        if (!due)
+                return;
         if (on && (error == -EPERM || error == -EACCES) && !mirror_main.protect_denied) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 
@@ -302,7 +308,7 @@ static void update_write_protection(void)
                         t->path, privilege_explain_error(CAP_SYS_ADMIN, error, cause));
                 mirror_main.protect_denied = true;
         }
-        if (!search || !write_protect_find_writer(t, mirror_main.writer))
+        if (!search || !write_protect_find_writer(t, exclude, mirror_main.writer))
                 mirror_main.writer[0] = '\0';
         mirror_main.write_protected = on && !error;
         mirror_main.protect_check_at =

@@ -211,6 +211,34 @@ static void what_may_be_meant_otherwise_is_told(void **state)
         }
 }
 
+static void an_exclude_pattern_that_cannot_match_is_a_warning(void **state)
+{
+        static const char *const cases[][2] = {
+                {"/srv/www/cache", "means /srv/www/srv/www/cache"},
+                {"./cache", "contains '.'"},
+                {"a/..", "contains '.'"},
+                {"a//b", "contains '.'"},
+                {"\"#tmp#\"", "comment"},
+                {"\"!keep\", b", "no earlier pattern"},
+                {"\"*.[ch\"", "bracket"},
+                {"\"cache\\\\\"", "backslash"},
+                {"/srv/www2, /cache/, .git, \"*.[ch]\", \"!keep\", \"[[]\", \"[#]a\"", NULL}};
+        char text[512];
+
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+                snprintf(text, sizeof(text),
+                         "cluster c { }\nnode a { address = 10.0.0.1 }\n"
+                         "group g { nodes = a  mirror /srv/www { receivers = r  exclude = {%s} } }\n",
+                         cases[i][0]);
+                struct config *c = parsed(text);
+                if (cases[i][1])
+                        assert_true(c->warnings && strstr(c->warnings, cases[i][1]));
+                else
+                        assert_null(c->warnings);
+                config_free(c);
+        }
+}
+
 static void a_password_in_a_url_is_shown_to_nobody(void **state)
 {
         static const char *const urls[][2] = {
@@ -658,6 +686,7 @@ int main(void)
                 cmocka_unit_test(digest_does_not_depend_on_comments_order_and_includes),
                 cmocka_unit_test(a_command_gets_its_host_once),
                 cmocka_unit_test(what_may_be_meant_otherwise_is_told),
+                cmocka_unit_test(an_exclude_pattern_that_cannot_match_is_a_warning),
                 cmocka_unit_test(a_password_in_a_url_is_shown_to_nobody),
                 cmocka_unit_test(a_file_that_is_not_there_is_named),
                 cmocka_unit_test(a_machine_is_known_by_its_host_name),

@@ -1,6 +1,7 @@
 /* Validates the directory, nodes and receivers of each mirror. Called by config_validate(). */
 #include "config/validate/resource/mirror.h"
 
+#include "base/path.h"
 #include "base/text.h"
 #include "config/validate/constraints.h"
 
@@ -24,6 +25,43 @@ static bool is_system_directory(const char *path)
                 if (strncmp(path, below[i], strlen(below[i])) == 0)
                         return true;
         return false;
+}
+
+/* Returns the reason why an exclude pattern cannot match, or NULL. */
+static const char *find_pattern_mistake(const char *pattern, bool is_first)
+{
+        const char *body = pattern + (pattern[0] == '!'), *path = PATH_FORMAT("/%s/", body);
+
+        if (pattern[0] == '#')
+                return "it is a comment; write [#] for that character";
+        if (pattern[0] == '!' && is_first)
+                return "no earlier pattern excludes anything; put it after the pattern that it limits";
+        if (strstr(body, "//") || strstr(path, "/./") || strstr(path, "/../"))
+                return "it contains '.', '..' or '//'; write a path such as /cache/";
+        for (const char *at = body; *at; at++) {
+                if (*at == '[' && at[strcspn(at, "]/")] != ']')
+                        return "a bracket is not closed; write [[] for that character";
+                if (*at == '\\' && !*++at)
+                        return "it ends with a backslash; remove the backslash";
+        }
+        return NULL;
+}
+
+static void check_exclude_patterns(struct config_tree *t, const struct config_resource *r)
+{
+        for (char **pattern = r->mirror.options.exclude; pattern && *pattern; pattern++) {
+                const char *mistake = find_pattern_mistake(*pattern, pattern == r->mirror.options.exclude);
+                const char *body = *pattern + (**pattern == '!');
+
+                if (mistake)
+                        config_warning(t, r->place, "mirror %s: exclude \"%s\" matches nothing, because %s",
+                                       r->name, *pattern, mistake);
+                else if (path_is_within(body, r->name))
+                        config_warning(
+                                t, r->place,
+                                "mirror %s: exclude \"%s\" means %s%s, because patterns are relative to the mirror; remove the leading %s",
+                                r->name, *pattern, r->name, body, r->name);
+        }
 }
 
 static void validate_mirror(struct config_tree *t, const struct config *c, const struct config_group *g,
@@ -66,13 +104,6 @@ static void validate_mirror(struct config_tree *t, const struct config *c, const
                                      r->name, c->node[g->node[i]].name);
 }
 
-static bool is_path_within(const char *path, const char *of)
-{
-        size_t n = strlen(of);
-
-        return strncmp(path, of, n) == 0 && (path[n] == '/' || path[n] == '\0');
-}
-
 /* Reports an overlap of `r` with the earlier mirror `o`. */
 static void reject_overlapping_mirrors(struct config_tree *t, const struct config_group *og,
                                        const struct config_resource *o, const struct config_group *g,
@@ -81,7 +112,7 @@ static void reject_overlapping_mirrors(struct config_tree *t, const struct confi
         char place[LOCATION_TEXT_SIZE];
 
         if (!config_groups_share_node(og, g) ||
-            (!is_path_within(o->name, r->name) && !is_path_within(r->name, o->name)))
+            (!path_is_within(o->name, r->name) && !path_is_within(r->name, o->name)))
                 return;
         config_format_location(t, r->place.file, o->place, place);
         config_error(t, r->place,
@@ -96,7 +127,7 @@ static void reject_mirror_on_shared_disk(struct config_tree *t, const struct con
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM &&
-                    is_path_within(r->name, g->resource[i].name))
+                    path_is_within(r->name, g->resource[i].name))
                         config_error(t, r->place,
                                      "mirror %s is on filesystem %s, which is mounted on only one node at a "
                                      "time; use a directory on each node's local disk",
@@ -112,6 +143,7 @@ void config_validate_mirrors(struct config_tree *t, const struct config *c)
                                 continue;
                         validate_mirror(t, c, &c->group[g], r);
                         reject_mirror_on_shared_disk(t, &c->group[g], r);
+                        check_exclude_patterns(t, r);
                         for (size_t og = 0; og <= g; og++)
                                 for (size_t o = 0; o < (og == g ? i : c->group[og].resource_count); o++)
                                         if (c->group[og].resource[o].kind == RESOURCE_MIRROR)

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "resource/mirror/apply/rename.h"
 #include "resource/mirror/fs/entry.h"
+#include "resource/mirror/fs/write_protect.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"
 #include "resource/mirror/snapshot/sqlitedb.h"
@@ -513,7 +514,7 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
                         uint64_t published, struct installed_file *ret_placed)
 {
         auto_close int fd = tree_open_directory(c->tree, w->dir);
-        char name[WORK_NAME_SIZE];
+        char name[WORK_NAME_SIZE], path[ITEM_PATH_SIZE];
         struct manifest_row old;
 
         if (fd < 0)
@@ -522,6 +523,8 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         int error = remove_sqlite_sidecars(c, fd, w, published);
         if (!error)
                 error = c->expected ? -EEXIST : link_staged_file(c, number, file, fd, w->name);
+        bool unmounted = error && item_path_join(w->dir, w->name, path) &&
+                         write_protect_begin_removal(c->tree, c->exclude, path);
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
                 error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : NULL, published);
@@ -530,6 +533,7 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         }
         if (error == -EXDEV)
                 error = install_cross_device(c, fd, w, number, file, published);
+        write_protect_end_removal(unmounted);
         if (!error)
                 *ret_placed = stat_installed_file(c, fd, w->name);
         else
@@ -548,8 +552,26 @@ static int move_to_swap_dir(struct applier *c, int fd, const char *name, const c
         return errno == EXDEV ? entry_transfer(fd, name, at, file, true) : -errno;
 }
 
-/* Removes a directory with its contents. Entries that did not come from a primary are quarantined. Returns
- * -EBUSY if the directory contains local or excluded entries, which must stay in place. */
+/* Returns true if the directory `path` is or contains something that a mirror cannot replicate: a mount
+ * point, a database or a special file. The function examines the file system, not the manifest. It also
+ * returns true if a directory cannot be read. */
+static bool has_unreplicable_entries(struct applier *c, const char *path)
+{
+        auto_closedir DIR *d =
+                tree_is_mount(c->tree, "", path) ? NULL : tree_open_stream(c->tree->root, path);
+        bool others = !d || detect_database_directory(dirfd(d), ".");
+        char below[ITEM_PATH_SIZE];
+
+        for (const struct dirent *e; !others && (e = directory_next(d));)
+                others = !item_path_join(path, e->d_name, below) ||
+                         (e->d_type == DT_DIR ? has_unreplicable_entries(c, below)
+                                              : (e->d_type != DT_REG && e->d_type != DT_LNK) ||
+                                                        tree_is_mount(c->tree, path, e->d_name));
+        return others;
+}
+
+/* Removes a directory with its contents. Excluded entries and others that did not come from a primary are
+ * quarantined. Returns -EBUSY if the directory contains something that must stay in place. */
 static int remove_directory(struct applier *c, int fd, const struct queued_change *w, const char *path,
                             uint64_t published)
 {
@@ -557,7 +579,7 @@ static int remove_directory(struct applier *c, int fd, const struct queued_chang
                 return 0;
         if (errno != ENOTEMPTY && errno != EEXIST)
                 return -errno;
-        if (has_local_only_entries(c, path) || exclude_matches_descendant(c->exclude, c->tree, path))
+        if (has_local_only_entries(c, path) || has_unreplicable_entries(c, path))
                 return -EBUSY;
         if (c->disk_full) /* The remaining files may be waiting for space in the quarantine. */
                 return -ENOSPC;
@@ -580,23 +602,6 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
                                       : -errno;
         dispose_old_entry(c, file, number, path, old, &before, NULL, published);
         return 0;
-}
-
-/* Returns true if the directory `path` is or contains something that a mirror cannot replicate: a mount
- * point, a database or a special file. The function examines the file system, not the manifest. It also
- * returns true if a directory cannot be read. */
-static bool has_unreplicable_entries(struct applier *c, const char *path)
-{
-        auto_closedir DIR *d =
-                tree_is_mount(c->tree, "", path) ? NULL : tree_open_stream(c->tree->root, path);
-        bool others = !d || detect_database_directory(dirfd(d), ".");
-        char below[ITEM_PATH_SIZE];
-
-        for (const struct dirent *e; !others && (e = directory_next(d));)
-                others = e->d_type == DT_DIR ? !item_path_join(path, e->d_name, below) ||
-                                                       has_unreplicable_entries(c, below)
-                                             : e->d_type != DT_REG && e->d_type != DT_LNK;
-        return others;
 }
 
 /* Removes the empty directories below `name`, and then `name` itself if it is empty. */
@@ -642,6 +647,10 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
 
         if (!item_path_join(w->dir, w->name, path) || !manifest_get(c->manifest, w->dir, w->name, &old))
                 return 0;
+        /* No primary has deleted a directory that was created on this node for excluded files. */
+        bool keep = old.item.type == ITEM_DIRECTORY && old.stamp.timeline == 0 &&
+                    exclude_matches_descendant(c->exclude, c->tree, path);
+        bool unmounted = !keep && write_protect_begin_removal(c->tree, c->exclude, path);
         if (w->item.size == ITEM_VM_IMAGE_MARKER)
                 old.stamp = (struct version_stamp){0};
         auto_close int fd = tree_open_directory(c->tree, w->dir);
@@ -651,9 +660,10 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
         else if (old.item.type == ITEM_SKIPPED && old.item.size != ITEM_VM_IMAGE_MARKER)
                 error = remove_skipped_path(c, fd, w, path, &old);
         else if (old.item.type == ITEM_DIRECTORY)
-                error = remove_directory(c, fd, w, path, published);
+                error = keep ? -EBUSY : remove_directory(c, fd, w, path, published);
         else if ((error = check_quarantine_space(c, w, path, &old)) == 0)
                 error = remove_file(c, fd, w->name, path, &old, published);
+        write_protect_end_removal(unmounted);
         if (!error && old.item.type == ITEM_DIRECTORY)
                 deletions_trash_directory(c, path, &old.item);
         manifest_row_destroy(&old);

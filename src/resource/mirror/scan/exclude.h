@@ -1,6 +1,6 @@
 /* Decides which paths a node excludes from replication (setting `exclude`).
  *
- * An excluded path has no entry in the manifest, so it is never replicated, replaced or deleted (mirror rule
+ * An excluded path has no entry in the manifest, so it is never replicated or discarded (mirror rule
  * M29). A replica applies both its own patterns and those of the primary, because the two differ while a new
  * configuration is being installed. */
 #pragma once

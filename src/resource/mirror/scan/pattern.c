@@ -215,3 +215,27 @@ bool pattern_excludes_superset(const char *after, const char *before)
         }
         return !*before && after[0] != '!' && !strstr(after, "\n!");
 }
+
+bool pattern_next_directory(const char *list, const char **at, char *dir, size_t size)
+{
+        while (**at == '!' || **at == '#')
+                (void)consume_line(at);
+        if (!**at)
+                return false;
+        struct substring p = trim_trailing_spaces(consume_line(at));
+        bool anchored = p.at < p.end && memchr(p.at, '/', (size_t)(p.end - p.at - 1));
+        p.at += *p.at == '/';
+        for (const char *start = p.at; anchored && p.at < p.end;) {
+                size_t n = (size_t)(consume_component(&p).end - start);
+
+                if (strcspn(start, "*?[\\") < n || n + sizeof(PATTERN_ANY_NAME) >= size)
+                        break;
+                text_format(dir, size, "%.*s/" PATTERN_ANY_NAME, (int)n, start);
+                if (pattern_excludes(list, dir, false)) {
+                        dir[n] = '\0';
+                        return true;
+                }
+        }
+        dir[0] = '\0';
+        return true;
+}

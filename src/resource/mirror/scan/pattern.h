@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 
 /* The name to test for whether all contents of a directory are excluded. Only wildcards match it. */
 #define PATTERN_ANY_NAME "\1\1\1\1"
@@ -14,3 +15,6 @@ bool pattern_excludes_entry(const char *list, const char *path, bool is_director
 bool pattern_excludes(const char *list, const char *path, bool is_directory);
 /* Returns true if the list `after` is certain to exclude every path that `before` excludes. */
 bool pattern_excludes_superset(const char *after, const char *before);
+/* Advances `*at` over the next excluding pattern of `list`, or returns false. Sets `dir` to the directory that
+ * holds all matches of the pattern and whose contents are excluded, or to "" if there is no such directory. */
+bool pattern_next_directory(const char *list, const char **at, char *dir, size_t size);

@@ -2,6 +2,8 @@
 import json
 import os
 
+import pytest
+
 from lab import wait_for
 from lab.haven import haven_program
 from lab.health import wait_cleared, wait_problem
@@ -30,6 +32,54 @@ def test_excluded_paths_stay_through_reloads_and_a_move(cluster):
     wait_for(lambda: set(s.files("alpha")) == {"index.html", "keep.log", "cache/page", "error.log"}, PATIENCE, s.texts)
     listed = s.c.machine("alpha").run("env", "HAVEN_CONFIG=" + s.c.config_path("alpha"), haven_program(), "files", "--json").stdout
     assert [bytes.fromhex(file["path_hex"]).endswith(b"/caf\xe9.log") for file in json.loads(listed)[0]["files"]] == [True]
+
+
+def can_write(s, node, path):
+    return s.sh(node, "echo %s >%s && echo yes || true" % (node, path)) == "yes\n"
+
+
+def mounts(s, node):
+    return {line.split()[4] for line in s.sh(node, "cat /proc/self/mountinfo").splitlines() if line.split()[4].startswith(WWW)}
+
+
+@pytest.mark.parametrize("propagation", ["private", "shared"])
+def test_only_excluded_directories_are_writable_on_a_replica(cluster, propagation):
+    s = Site(cluster, settings='exclude = {"/logs/", "/app/cache/*", "/old/cache/*", "/tmp/*"}',
+             prepare="mount --make-%s /mnt; mkdir -p %s/logs" % (propagation, WWW))
+    s.sh("alpha", "mkdir -p app/cache old/cache tmp")
+    own = {"logs/own", "app/cache/own", "old/cache/own", "tmp/own"}
+    wait_for(lambda: all(can_write(s, "beta", path) for path in own), PATIENCE, s.texts)
+    assert not can_write(s, "beta", "index.html") and not can_write(s, "beta", "app/new")
+
+    s.sh("alpha", "rm -r old tmp; echo file >tmp")
+    s.mirror("alpha", "wait")
+    assert s.sh("beta", "ls; cat tmp").split() == ["app", "index.html", "logs", "tmp", "file"]
+    assert {path.split("/", 1)[1] for path in s.quarantined("beta")} == {"old/cache/own", "tmp/own"}
+
+    beta = s.c.machine("beta")
+    beta.kill(beta.pids("haven-mirror"))
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert not mounts(s, "beta")
+    assert set(s.files("beta")) == {"index.html", "tmp", "logs/own", "app/cache/own"}
+    wait_for(lambda: mounts(s, "alpha") == {WWW, WWW + "/logs", WWW + "/app/cache"}, PATIENCE, lambda: mounts(s, "alpha"))
+    s.c["alpha"].stop()
+    wait_for(lambda: not mounts(s, "alpha"), PATIENCE, lambda: mounts(s, "alpha"))
+
+
+def test_excluded_names_are_writable_and_their_directory_stays_deleted(cluster):
+    s = Site(cluster, settings='exclude = {"*.log", "/local.php"}')
+    s.sh("alpha", "mkdir plugin; echo code >plugin/main.php")
+    s.mirror("alpha", "wait")
+    assert all(can_write(s, "beta", path) for path in ("plugin/error.log", "local.php", "index.html"))
+    wait_for(lambda: s.sh("beta", "cat index.html") == "page\n", PATIENCE, s.texts)
+
+    s.sh("alpha", "rm -r plugin")
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    s.mirror("beta", "wait")
+    assert [s.sh(node, "ls").split() for node in s.names] == [["index.html"], ["index.html", "local.php"]]
+    assert {path.split("/", 1)[1] for path in s.quarantined("beta")} == {"index.html", "plugin/error.log"}
 
 
 def test_owners_and_security_attributes_are_reported_and_then_replicated(cluster):

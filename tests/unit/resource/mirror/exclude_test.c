@@ -208,7 +208,7 @@ static void a_file_that_the_next_primary_had_excluded_is_not_lost(void **state)
         assert_true(is_aside(0, "precious"));
 }
 
-static void excluded_files_outlast_their_directory(void **state)
+static void excluded_files_of_a_deleted_directory_are_quarantined(void **state)
 {
         reload_all("*.log\n");
         sh(0, "mkdir -p a/deep c; echo three >c/z");
@@ -217,10 +217,42 @@ static void excluded_files_outlast_their_directory(void **state)
         sh(0, "rm -r a; mv b moved; rm -r c; ln -s moved c");
         play_level(&p);
         play_level(&p);
-        sh(1, "grep -q first a/deep/own.log; test ! -e a/x; grep -q two moved/y; test ! -e b/y; test -L c");
-        assert_true(has(1, "second", true));
-        assert_true(is_aside(1, "third"));
-        sh(2, "test ! -e a; test ! -e b");
+        sh(1, "test ! -e a; test ! -e b; grep -q two moved/y; test -L c");
+        assert_true(is_aside(1, "first") && is_aside(1, "second") && is_aside(1, "third"));
+        assert_false(is_aside(1, "one"));
+        play_lead(&p, 1);
+        play_level(&p);
+        for (int i = 0; i < NODES; i++)
+                sh(i, "test ! -e a; test ! -e b");
+}
+
+static void a_local_directory_of_excluded_files_stays(void **state)
+{
+        reload_all("*.log\n");
+        sh(1, "mkdir -p logs/deep; echo first >logs/deep/own.log");
+        play_crash(&p, 1);
+        play_level(&p);
+        sh(1, "grep -q first logs/deep/own.log");
+}
+
+static void an_excluded_database_is_not_moved(void **state)
+{
+        reload_all("db/\n");
+        sh(1, "mkdir -p a/db/base a/db/global; echo 15 >a/db/PG_VERSION");
+        sh(0, "rm -r a");
+        play_level(&p);
+        sh(1, "test -e a/db/PG_VERSION; test ! -e a/x");
+}
+
+static void patterns_name_their_excluded_directory(void **state)
+{
+        static const char list[] = "/a/*\n!keep\n/a/b/*.c\nb/c/\n/d\n/e/**\nf/\n*.log\n/g/*.log\n/h/*/i/\n";
+        char dir[64], found[256] = "";
+        size_t n = 0;
+
+        for (const char *at = list; pattern_next_directory(list, &at, dir, sizeof(dir));)
+                n += text_format(found + n, sizeof(found) - n, "%s,", dir);
+        assert_string_equal(found, "a,a,b/c,d,e,,,,,");
 }
 
 static void a_file_that_becomes_an_excluded_directory_is_deleted(void **state)
@@ -241,7 +273,10 @@ int main(int argc, char **argv)
                 TEST(a_pattern_on_either_node_protects_replicated_files),
                 TEST(removing_a_pattern_replicates_and_quarantines),
                 TEST(a_file_that_the_next_primary_had_excluded_is_not_lost),
-                TEST(excluded_files_outlast_their_directory),
+                TEST(excluded_files_of_a_deleted_directory_are_quarantined),
+                TEST(a_local_directory_of_excluded_files_stays),
+                TEST(an_excluded_database_is_not_moved),
+                cmocka_unit_test(patterns_name_their_excluded_directory),
                 TEST(a_file_that_becomes_an_excluded_directory_is_deleted),
         };
 
