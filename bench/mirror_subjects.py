@@ -12,12 +12,12 @@ from lab.tools import run
 TREE = "srv/tree"
 GROUP = """group site {
     nodes = {alpha, beta}
-    mirror /srv/tree { }
+    mirror /srv/tree { %s }
     address %s/24 { device = front }
 }
 """
 LSYNCD = """settings { nodaemon = true, insist = true, maxProcesses = 4 }
-sync { default.rsync, source = "/srv/tree/", target = "%s::tree", %srsync = { archive = true } }
+sync { default.rsync, source = "/srv/tree/", target = "%s::tree", %srsync = { archive = true, bwlimit = %d } }
 """
 RSYNCD = """uid = 0
 gid = 0
@@ -37,6 +37,7 @@ class Subject:
     packages: list = []
     programs: tuple = ()  # that count for its memory
     waits_for_close = False  # it notices a write only when the file is closed
+    rate = 0  # the limit in MiB/s, or 0; set before start()
 
     def __init__(self, lab, images):
         """`images`: of the disks of alpha and beta."""
@@ -58,6 +59,10 @@ class Subject:
 
     def start(self):
         """Returns when a change on alpha is soon on beta."""
+        raise NotImplementedError
+
+    def switch_over(self):
+        """Reverses the direction, and swaps `alpha` and `beta`. Returns as soon as programs may write on the other machine."""
         raise NotImplementedError
 
     def wait_first(self, timeout=3600):
@@ -82,10 +87,15 @@ class Haven(Subject):
     programs = ("haven",)
 
     def start(self):
-        self.cluster = Cluster(self.lab, 2, arbiter="none", service=None, watch=False, groups=[GROUP % self.lab.floating()])
+        group = GROUP % ("rate = %dM" % self.rate if self.rate else "", self.lab.floating())
+        self.cluster = Cluster(self.lab, 2, arbiter="none", service=None, watch=False, groups=[group])
         self.cluster.start(timeout=3600)
         self.cluster.wait_group("site", "alpha", timeout=3600)
         self.wait_first()
+
+    def switch_over(self):
+        self.alpha, self.beta = self.beta, self.alpha
+        self.cluster.move_when_fit("site", self.alpha.name)
 
 
 class Lsyncd(Subject):
@@ -95,13 +105,23 @@ class Lsyncd(Subject):
     delay = "delay = 0, "
     waits_for_close = True
 
-    def start(self):
-        settings = LSYNCD % (self.beta.address["front"], self.delay)
+    def launch(self):
+        settings = LSYNCD % (self.beta.address["front"], self.delay, self.rate * 1024)
         for machine, name, text in ((self.alpha, "lsyncd.lua", settings), (self.beta, "rsyncd.conf", RSYNCD)):
             with open(os.path.join(machine.directory, name), "w", encoding="ascii") as f:
                 f.write(text)
-        self.beta.start("rsyncd", "rsync", "--daemon", "--no-detach", "--config", os.path.join(self.beta.directory, "rsyncd.conf"))
-        self.alpha.start("lsyncd", "lsyncd", "-nodaemon", os.path.join(self.alpha.directory, "lsyncd.lua"))
+        self.daemons = [
+            self.beta.start("rsyncd", "rsync", "--daemon", "--no-detach", "--config", os.path.join(self.beta.directory, "rsyncd.conf")),
+            self.alpha.start("lsyncd", "lsyncd", "-nodaemon", os.path.join(self.alpha.directory, "lsyncd.lua"))]
+
+    def switch_over(self):
+        for daemon in self.daemons:
+            daemon.stop()
+        self.alpha, self.beta = self.beta, self.alpha
+        self.launch()
+
+    def start(self):
+        self.launch()
         self.wait_first()
         wait_for(lambda: not any(program == "rsync" for _, program, _ in self.alpha.processes().values()), 3600,
                  "the first rsync, which compares all files", 1)

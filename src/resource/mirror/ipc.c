@@ -57,9 +57,11 @@ size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t si
         json_t *list = json_array();
 
         for (size_t i = 0; i < s->replica_count; i++)
-                json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->replicas[i].node,
-                                                      "unfinished", (json_int_t)s->replicas[i].unfinished,
-                                                      "behind_ms", (json_int_t)s->replicas[i].behind_ms));
+                json_array_append_new(list,
+                                      json_pack("{s:s, s:I, s:I, s:s*}", "node", s->replicas[i].node,
+                                                "unfinished", (json_int_t)s->replicas[i].unfinished,
+                                                "behind_ms", (json_int_t)s->replicas[i].behind_ms, "progress",
+                                                s->replicas[i].progress[0] ? s->replicas[i].progress : NULL));
         json_t *json = json_pack(
                 "{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role", role_names[s->role],
                 "order", (json_int_t)s->order, "mark", tree_state_names[s->mark], "line", (json_int_t)s->line,
@@ -81,12 +83,23 @@ size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t si
         json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
         json_object_set_new(json, "received_ms", json_integer(s->received_ms));
         json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
+        if (s->large_files[0])
+                json_object_set_new(json, "large_files", json_string(s->large_files));
+        if (s->progress[0])
+                json_object_set_new(json, "progress", json_string(s->progress));
         if (s->problem_count > 0)
                 json_object_set_new(json, "problems", encode_problems(s));
         return json_encode_and_release(json, text, size);
 }
 
 /* --- Decoding --- */
+
+static char *copy_optional_string(const json_t *json, const char *key, char *text, size_t size)
+{
+        if (!json_copy_string(json, key, text, size))
+                text[0] = '\0';
+        return text;
+}
 
 bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *ret)
 {
@@ -102,10 +115,8 @@ bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *
                     json_copy_string(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
                     mirror_options_from_json(json_object_get(s, "options"), &ret->options);
 
-        if (!json_copy_string(s, "run_dir", ret->run_dir, sizeof(ret->run_dir)))
-                ret->run_dir[0] = '\0';
-        if (!json_copy_string(s, "more_addresses", ret->more_addresses, sizeof(ret->more_addresses)))
-                ret->more_addresses[0] = '\0';
+        copy_optional_string(s, "run_dir", ret->run_dir, sizeof(ret->run_dir));
+        copy_optional_string(s, "more_addresses", ret->more_addresses, sizeof(ret->more_addresses));
         ret->port = (uint16_t)json_get_integer(s, "port");
         json_decref(json);
         return good;
@@ -120,14 +131,10 @@ bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desir
 
         if (good)
                 ret->goal = (enum mirror_goal)goal;
-        if (!json_copy_string(json, "others", ret->others, sizeof(ret->others)))
-                ret->others[0] = '\0';
-        if (!json_copy_string(json, "peers", ret->peers, sizeof(ret->peers)))
-                ret->peers[0] = '\0';
-        if (!json_copy_string(json, "heir", ret->successor, sizeof(ret->successor)))
-                ret->successor[0] = '\0';
-        if (!json_copy_string(json, "more_owners", ret->more_owners, sizeof(ret->more_owners)))
-                ret->more_owners[0] = '\0';
+        copy_optional_string(json, "others", ret->others, sizeof(ret->others));
+        copy_optional_string(json, "peers", ret->peers, sizeof(ret->peers));
+        copy_optional_string(json, "heir", ret->successor, sizeof(ret->successor));
+        copy_optional_string(json, "more_owners", ret->more_owners, sizeof(ret->more_owners));
         ret->keep_fork = json_is_true(json_object_get(json, "keep_fork"));
         ret->timeline_floor = (uint64_t)json_get_integer(json, "timeline_floor");
         ret->alone = json_is_true(json_object_get(json, "alone"));
@@ -155,6 +162,7 @@ static void decode_replicas(const json_t *list, struct mirror_status *s)
                 text_sanitize(r->node);
                 r->unfinished = (uint64_t)json_get_integer(one, "unfinished");
                 r->behind_ms = json_get_integer(one, "behind_ms");
+                text_sanitize(copy_optional_string(one, "progress", r->progress, sizeof(r->progress)));
                 s->replica_count++;
         }
 }
@@ -210,8 +218,10 @@ bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
                 ret->quarantined_count = (uint64_t)json_get_integer(json, "aside");
                 text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
                 text_sanitize(ret->text);
-                if (json_copy_string(json, "lacks", ret->lacks, sizeof(ret->lacks)))
-                        text_sanitize(ret->lacks);
+                text_sanitize(copy_optional_string(json, "lacks", ret->lacks, sizeof(ret->lacks)));
+                text_sanitize(copy_optional_string(json, "large_files", ret->large_files,
+                                                   sizeof(ret->large_files)));
+                text_sanitize(copy_optional_string(json, "progress", ret->progress, sizeof(ret->progress)));
                 decode_replicas(json_object_get(json, "receivers"), ret);
                 decode_problems(json_object_get(json, "problems"), ret);
         }

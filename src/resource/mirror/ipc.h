@@ -24,6 +24,7 @@
 #define MIRROR_NAME_SIZE          256
 #define MIRROR_LINKS_MAX          8 /* maximum number of addresses of one node */
 #define MIRROR_PROBLEMS_MAX       12
+#define MIRROR_PROGRESS_SIZE      64 /* of a text such as "35% copied, about 2 min left" */
 #define MIRROR_ANY_SUCCESSOR      "*"
 /* A special version number, used when the primary has changes that it could not offer to the replicas. No
  * replica ever reaches this version, so none counts as up to date. */
@@ -105,6 +106,7 @@ struct mirror_replica_status {
         char node[64];
         uint64_t unfinished;
         int64_t behind_ms; /* time since the replica was last up to date; -1 if it never was */
+        char progress[MIRROR_PROGRESS_SIZE];
 };
 
 /* Describes how far the replicas had caught up when this node last gave up the primary role in an orderly way
@@ -166,8 +168,10 @@ struct mirror_status {
         /* number of local files moved to quarantine, instead of being overwritten or deleted, since the
          * process started */
         uint64_t quarantined_count;
-        char text[512];  /* a status message for operators */
-        char lacks[512]; /* one of the files that this replica cannot get, with the reason, or "" */
+        char text[512];        /* a status message for operators */
+        char lacks[512];       /* one of the files that this replica cannot get, with the reason, or "" */
+        char large_files[512]; /* the paths of the large files that this replica is receiving */
+        char progress[MIRROR_PROGRESS_SIZE];
         size_t replica_count;
         struct mirror_replica_status replicas[MIRROR_NODES_MAX + MIRROR_RECEIVERS_MAX];
         size_t problem_count;

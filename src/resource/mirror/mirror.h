@@ -2,7 +2,7 @@
  * (primary/primary.c), and a replica applies the primary's changes (replica/replica.c). One role runs at a
  * time, in its own thread; reconcile.c starts and stops it as haven-core requests.
  *
- * docs/internals/mirror-rules.md defines the terms, and the rules M1 to M31 that the comments cite. */
+ * docs/internals/mirror-rules.md defines the terms, and the rules that the comments cite. */
 #pragma once
 
 #include "base/net/ip.h"
@@ -39,6 +39,7 @@ struct mirror_role_status {
         char error_text[MIRROR_TEXT_SIZE]; /* the current error or obstacle, or "" */
         /* one of the files that the replica cannot get, with the reason, or "" */
         char missing_text[MIRROR_TEXT_SIZE];
+        char large_files[MIRROR_TEXT_SIZE];  /* the paths of the large files that are arriving */
         char skipped_text[MIRROR_TEXT_SIZE]; /* a notice about a path that is not replicated, or "" */
 };
 
@@ -102,6 +103,7 @@ struct mirror {
         struct ip links[MIRROR_LINKS_MAX], link_in_use;
         struct mirror_fork_status fork;
         struct mirror_role_status status;
+        char progress[MIRROR_PROGRESS_SIZE];
         int wakeup_fd; /* an eventfd that wakes the main thread when `status` has changed */
 };
 

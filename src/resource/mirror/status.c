@@ -47,6 +47,7 @@ static void add_replica_status(struct mirror_status *s)
                 struct mirror_replica_status *to = &s->replicas[s->replica_count++];
                 text_copy(to->node, sizeof(to->node), r[i].node);
                 to->unfinished = r[i].unfinished;
+                text_copy(to->progress, sizeof(to->progress), text_sanitize(r[i].progress));
                 to->behind_ms = age_ms(r[i].caught_up_ms);
         }
 }
@@ -147,6 +148,7 @@ void mirror_send_status(void)
 
         pthread_mutex_lock(&mirror_main.mirror.lock);
         is = mirror_main.mirror.status;
+        text_copy(s.progress, sizeof(s.progress), mirror_main.mirror.progress);
         s.fork = mirror_main.mirror.fork;
         pthread_mutex_unlock(&mirror_main.mirror.lock);
         append_skipped_count(is.skipped_text, sizeof(is.skipped_text));
@@ -184,6 +186,7 @@ void mirror_send_status(void)
         text_copy(s.lacks, sizeof(s.lacks), is.missing_text);
         text_sanitize(s.text); /* File names need not be valid text. */
         text_sanitize(s.lacks);
+        text_copy(s.large_files, sizeof(s.large_files), text_sanitize(is.large_files));
         if (mirror_main.running_role == MIRROR_GOAL_PRIMARY)
                 add_replica_status(&s);
         attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);

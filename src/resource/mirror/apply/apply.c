@@ -105,7 +105,7 @@ void apply_switch_timeline(struct applier *c, bool again, bool on)
         /* Discard the replication positions that were waiting for a flush, because they belong to the
          * previous timeline. */
         c->unsynced_position = c->bg_sync_position = (struct batch_position){0};
-        c->resolved_version = 0;
+        c->resolved_version = c->passed_version = 0;
         manifest_set_timelines(c->manifest, "mine", &c->local_history);
         (void)manifest_commit(c->manifest);
 }
@@ -184,9 +184,17 @@ void round_record_change_result(struct applier *c, const struct queued_change *w
                 change_queue_remove(c->manifest, w->dir, w->name);
                 backlog_clear(BACKLOG_APPLY, w->dir, w->name);
                 c->applied++;
+                c->applied_bytes += w->item.size;
                 return;
         }
         postpone_change(c, w);
+        if (error == -EINPROGRESS) {
+                c->transfers.unfinished += w->item.type == ITEM_FILE;
+                backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_PENDING, "%s",
+                            w->item.type == ITEM_FILE ? "is being transferred"
+                                                      : "waits for the transfer of a large file");
+                return;
+        }
         if (error == -EPERM)
                 attributes_clear_immutable(c->tree, w->dir, w->name);
         if (error == -ENOSPC || error == -EDQUOT) {
@@ -419,7 +427,9 @@ static int apply_deletions(struct apply_round *r, uint64_t published)
              r->count > 0 && !r->error && !apply_is_stop_requested(c);
              round_load_queued_changes(r, BATCH_DELETIONS))
                 for (size_t i = 0; i < r->count; i++) {
-                        int error = apply_remove_entry(c, &r->entries[i].change, published);
+                        /* A link that waits may still point to this entry. */
+                        int error = c->link_waits ? -EINPROGRESS
+                                                  : apply_remove_entry(c, &r->entries[i].change, published);
                         round_record_change_result(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
                 }
         return r->error;
@@ -430,6 +440,7 @@ static int apply_deletions(struct apply_round *r, uint64_t published)
 struct position_context {
         struct applier *applier;
         struct batch_position position;
+        struct batch_position new_files; /* limited only by the new large files that are arriving */
 };
 
 static bool limit_position_by_unapplied_change(void *user, const struct queued_change *w)
@@ -445,7 +456,8 @@ static bool limit_position_by_unapplied_change(void *user, const struct queued_c
         /* If the unapplied change is from an earlier timeline, limit the replication position to 0. The file
          * already existed when the current timeline began, so a replica without it has reached no version of
          * that timeline. */
-        apply_cap_position_for_unapplied(&r->position, r->applier->timeline, held,
+        apply_cap_position_for_unapplied(transfer_is_new_file(r->applier, w) ? &r->new_files : &r->position,
+                                         r->applier->timeline, held,
                                          w->stamp.timeline == r->applier->timeline ? w->name_version : 0);
         return true;
 }
@@ -463,13 +475,18 @@ static bool limit_position_by_vanished_file(void *user, const struct content_rec
  * M17). */
 static void compute_batch_position(struct applier *c, uint64_t published, uint64_t resolved)
 {
-        struct position_context r = {.applier = c, .position = apply_position_init(published)};
+        struct position_context r = {.applier = c,
+                                     .position = apply_position_init(published),
+                                     .new_files = apply_position_init(published)};
 
         r.position.resolved_version = c->unfinished == 0 ? resolved : 0;
         for (int part = 0; part <= BATCH_FILES; part++)
                 change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
                                       limit_position_by_unapplied_change, &r);
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_vanished_file, &r);
+        r.position.passed_version = r.position.applied_version;
+        if (r.new_files.applied_version < r.position.applied_version)
+                r.position.applied_version = r.new_files.applied_version;
         /* A local entry hides files that the position includes, however old they are. The replica is then as
          * incomplete as during its initial synchronization (mirror rule M17). */
         if (c->obstructed) {
@@ -493,8 +510,8 @@ int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolve
                                   sizeof(*r.entries))};
         int error = r.entries ? 0 : -ENOMEM;
 
-        c->applied = c->unfinished = c->superseded = c->unchanged = 0;
-        c->disk_full = c->obstructed = false;
+        c->applied = c->applied_bytes = c->unfinished = c->superseded = c->unchanged = 0;
+        c->disk_full = c->obstructed = c->link_waits = false;
         c->cached_dir[0] = '\0';
         c->cached_dir_skipped = false;
         c->error_text[0] = '\0';

@@ -9,6 +9,7 @@
 
 #include "base/instant.h"
 #include "resource/mirror/apply/safety.h"
+#include "resource/mirror/apply/transfer.h"
 #include "resource/mirror/fs/tree.h"
 #include "resource/mirror/manifest/hash.h"
 #include "resource/mirror/manifest/manifest.h"
@@ -39,11 +40,10 @@ struct content_source {
         /* Returns the file's content if the primary sent it together with the change, as it does for small
          * files. Otherwise returns NULL. The callback may be NULL. */
         const void *(*get_inline)(void *user, const struct queued_change *w);
-        /* Returns the descriptor of an unnamed file with data that was fetched before the primary published
-         * the file (replica/prefetch.h), or -ENOENT. The data is probably the first `*ret_size` bytes of the
-         * content, and `hash` in struct applier has already hashed it. The caller closes the descriptor. The
-         * callback may be NULL. */
-        int (*take_prefetched)(void *user, const struct queued_change *w, uint64_t *ret_size);
+        /* Writes the part of the file from `offset` on that the primary sends within `ms` into `fd`, and
+         * stores the end of that part. No request may be outstanding. Returns the same values as receive(). */
+        int (*fetch_slice)(void *user, const struct queued_change *w, int fd, uint64_t offset, uint32_t ms,
+                           uint64_t *ret_end);
         void *user;
 };
 
@@ -118,6 +118,9 @@ struct applier {
         uint64_t superseded;
         /* how many of the changes counted in `applied` required no modification of local files */
         uint64_t unchanged;
+        uint64_t applied_bytes; /* total size of the files counted in `applied` */
+        struct transfers transfers;
+        bool link_waits; /* a symbolic link of this batch waits for a large file (mirror rule M15) */
 
         /* The following fields belong to sync.c. */
         bool needs_sync; /* the tree has changes that may not be on disk yet */
@@ -128,6 +131,7 @@ struct applier {
          * files that were kept until then may be discarded with apply_discard_held_files(). The value comes
          * from the newest batch that is complete and on disk. */
         uint64_t resolved_version;
+        uint64_t passed_version; /* as in struct batch_position, of the newest batch that is on disk */
         instant unsynced_since;
         span sync_duration; /* how long the last flush of the whole file system to disk took */
         /* `sync_running` is true while a background thread flushes the file system to disk. When that flush
@@ -216,9 +220,6 @@ int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint
 /* Creates the file named `number` in the staging directory, with the content from the primary's next
  * reply. */
 int apply_stage_from_reply(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Creates the staging file named `number` from prefetched data, and fetches the rest from the primary. No
- * request may be outstanding. Returns -ENOENT if nothing was prefetched or the result has the wrong hash. */
-int apply_stage_from_prefetch(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Hashes received data on its way to the disk. To be called for the data of each reply. */
 void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, uint64_t offset);
 /* Returns the file content that the primary sent together with the change `w`, or NULL if there is none or
@@ -230,6 +231,9 @@ int apply_stage_from_inline(struct applier *c, const struct queued_change *w, ui
 /* Creates the staging file named `number` by a delta transfer, which fetches only the parts that differ from
  * the existing file at the path of `w`. Returns -ENOENT if there is no suitable existing file. */
 int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uint64_t number);
+/* Works like apply_stage_from_delta() with the open file `from`, which has `size` bytes, as the older file. */
+int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint64_t number, int from,
+                          uint64_t size);
 #define APPLY_LARGE_FILE_BYTES (1 << 20) /* minimum file size for a delta transfer */
 /* Creates an empty file named `number` in the staging directory. Returns a descriptor or a negative errno. */
 int apply_create_staged_file(const struct applier *c, uint64_t number);

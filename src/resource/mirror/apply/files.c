@@ -3,6 +3,7 @@
 #include "resource/mirror/apply/round.h"
 
 #include "resource/mirror/apply/rename.h"
+#include "resource/mirror/apply/symlink_order.h"
 
 #include <errno.h>
 #include <string.h>
@@ -78,9 +79,12 @@ static void stage_new_file(struct apply_round *r, struct round_entry *p)
                 error = apply_stage_from_local(c, &p->change, p->work_number);
         if (error == -ENOENT && file && p->change.item.size >= APPLY_LARGE_FILE_BYTES) {
                 receive_all_replies(r);
-                error = r->error ? r->error : apply_stage_from_prefetch(c, &p->change, p->work_number);
+                error = r->error ? r->error
+                        : transfer_has_begun(c, &p->change)
+                                ? -ENOENT
+                                : apply_stage_from_delta(c, &p->change, p->work_number);
                 if (error == -ENOENT)
-                        error = apply_stage_from_delta(c, &p->change, p->work_number);
+                        error = transfer_stage_file(c, &p->change, p->work_number);
                 if (error == -ENOTCONN)
                         r->error = error;
         }
@@ -94,10 +98,35 @@ static void stage_new_file(struct apply_round *r, struct round_entry *p)
                 p->state = STAGE_READY;
 }
 
+/* Fetches the appended part of a file, in slices if it is large. */
+static void stage_append(struct apply_round *r, struct round_entry *p)
+{
+        int error = -ENOENT;
+
+        if (!p->update.moved && p->change.item.size - p->update.old_size >= APPLY_LARGE_FILE_BYTES) {
+                receive_all_replies(r);
+                error = r->error ? r->error : transfer_fetch_tail(r->applier, &p->change, p->update.old_size);
+        }
+        if (error == -ENOENT) {
+                request_content(r, p, STAGE_APPENDED_DATA_REQUESTED);
+        } else if (error == -ENOTCONN) {
+                r->error = error;
+        } else if (error) {
+                round_record_change_result(r->applier, &p->change, error);
+        } else {
+                p->state = STAGE_APPENDED_DATA_REQUESTED;
+                receive_reply(r); /* content_source.receive takes the data from the transfer. */
+        }
+}
+
 static void stage_entry(struct apply_round *r, struct round_entry *p)
 {
         struct applier *c = r->applier;
 
+        if (p->change.item.type == ITEM_SYMLINK && symlink_order_must_wait(c, &p->change)) {
+                round_record_change_result(c, &p->change, -EINPROGRESS);
+                return;
+        }
         p->small_file = small_files_find(&c->small_files, &p->change);
         if (p->small_file) {
                 p->state = STAGE_SMALL_FILE;
@@ -107,13 +136,13 @@ static void stage_entry(struct apply_round *r, struct round_entry *p)
                 p->state = STAGE_READY;
                 return;
         }
-        switch (p->change.item.type == ITEM_FILE
+        switch (p->change.item.type == ITEM_FILE && !transfer_has_begun(c, &p->change)
                         ? in_place_plan_update(c, &p->change, p->work_number, &p->update)
                         : UPDATE_NONE) {
         case UPDATE_NONE: stage_new_file(r, p); break;
         case UPDATE_REUSED_RENAMED_FILE: p->state = STAGE_READY; break;
         case UPDATE_ATTRIBUTES: p->state = STAGE_UPDATE_IN_PLACE; break;
-        case UPDATE_APPEND: request_content(r, p, STAGE_APPENDED_DATA_REQUESTED); break;
+        case UPDATE_APPEND: stage_append(r, p); break;
         }
 }
 

@@ -34,6 +34,8 @@ struct batch_position {
         uint64_t received_version; /* the primary has sent all entries up to this version */
         /* for each file change up to this version, the replica has that content or a newer one */
         uint64_t applied_version;
+        uint64_t
+                passed_version; /* the same, apart from new large files that are arriving (mirror rule M37) */
         /* Up to this version, the primary knows whether vanished files were renamed or deleted. Once the
          * batch is on disk, the replaced files kept until then may be discarded (mirror rule M14). 0 for
          * none. */

@@ -384,28 +384,6 @@ int apply_stage_from_reply(struct applier *c, const struct queued_change *w, uin
         return finish_partly_hashed_file(c, fd, w, number, c->hashed_bytes, error);
 }
 
-int apply_stage_from_prefetch(struct applier *c, const struct queued_change *w, uint64_t number)
-{
-        char name[WORK_NAME_SIZE];
-        int fd = c->source.take_prefetched ? c->source.take_prefetched(c->source.user, w, &c->hashed_bytes)
-                                           : -ENOENT;
-
-        if (fd < 0)
-                return fd;
-        int error = apply_link_open_file(fd, c->tree->work_fd[WORK_DIR_STAGING],
-                                         apply_work_file_name(number, name));
-        if (error) {
-                close(fd);
-                return -ENOENT;
-        }
-        c->hash_on_receive = true;
-        error = c->source.request(c->source.user, w, c->hashed_bytes);
-        error = error ? error : c->source.receive(c->source.user, w, fd);
-        c->hash_on_receive = false;
-        error = finish_partly_hashed_file(c, fd, w, number, c->hashed_bytes, error);
-        return error == -ESTALE ? -ENOENT : error;
-}
-
 /* Opens the file that is currently at the path of `w`, as the base of a delta transfer. Returns -ENOENT if
  * there is no usable file. A file with less than a quarter of the new size is not worth the additional
  * requests. */
@@ -430,6 +408,14 @@ int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uin
 
         if (from < 0)
                 return from;
+        int error = apply_stage_from_base(c, w, number, from, size);
+        close(from);
+        return error;
+}
+
+int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint64_t number, int from,
+                          uint64_t size)
+{
         int fd = apply_create_staged_file(c, number);
         bool cloned = fd >= 0 && ioctl(fd, FICLONE, from) == 0;
         int error = fd < 0 ? fd : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
@@ -439,6 +425,5 @@ int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uin
         if (!error)
                 error = c->source.fetch_delta(c->source.user, w, from, size, fd, cloned);
         c->hash_on_receive = false;
-        close(from);
         return fd < 0 ? fd : finish_partly_hashed_file(c, fd, w, number, c->hashed_bytes, error);
 }

@@ -123,3 +123,12 @@ void symlink_order_after_targets(struct manifest *m, const char *root)
         }
         tdestroy(s.targets, free);
 }
+
+bool symlink_order_must_wait(struct applier *c, const struct queued_change *w)
+{
+        char path[2 * ITEM_PATH_SIZE];
+
+        c->link_waits |= resolve_target(c->tree->path, w, path) &&
+                         transfer_oldest_version(&c->transfers, path) < w->stamp.version;
+        return c->link_waits;
+}

@@ -27,6 +27,8 @@ static void commit_position(struct applier *c, const struct batch_position *r)
 {
         if (apply_position_commit(r, &c->primary_history, c->timeline, c->base_version, &c->local_history))
                 manifest_set_timelines(c->manifest, "mine", &c->local_history);
+        if (r->passed_version > c->passed_version)
+                c->passed_version = r->passed_version;
         if (r->resolved_version)
                 c->resolved_version = r->resolved_version;
 }

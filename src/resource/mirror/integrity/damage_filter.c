@@ -45,7 +45,7 @@ static bool find_previous_content(void *user, const char *dir, const struct mani
  * mtime, and only the absence of write events rules that out. */
 static bool is_certain_damage(struct scan *l, int at, const char *name, bool linked)
 {
-        const struct pending_file *oldest = pending_oldest(&l->pending);
+        const struct busy_file *oldest = busy_files_oldest_pending(l->busy_files);
         int64_t since =
                 oldest && oldest->since_ms < l->changes_since_ms ? oldest->since_ms : l->changes_since_ms;
         auto_close int fd = tree_open_entry(at, name);

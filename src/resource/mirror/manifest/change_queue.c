@@ -52,31 +52,22 @@ void change_queue_add_implied_deletions(struct manifest *m, struct version_stamp
 
 uint64_t change_queue_count(struct manifest *m)
 {
-        sqlite3_stmt *s = manifest_prepare(m, SQL_QUEUE_COUNT, "");
-        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
-
-        if (s)
-                sqlite3_reset(s);
-        return n;
+        return manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_COUNT, ""));
 }
 
-static bool has_row(struct manifest *m, sqlite3_stmt *s)
+uint64_t change_queue_count_bytes(struct manifest *m)
 {
-        bool has = manifest_step(m, s);
-
-        if (s)
-                sqlite3_reset(s);
-        return has;
+        return manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_BYTES, ""));
 }
 
 bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, const char *name)
 {
-        return has_row(m, manifest_prepare(m, SQL_QUEUE_HAS_TOMBSTONE, "tt", dir, name));
+        return manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_HAS_TOMBSTONE, "tt", dir, name));
 }
 
 bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name)
 {
-        return has_row(m, manifest_prepare(m, SQL_QUEUE_HAS_DELETION, "tt", dir, name));
+        return manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_HAS_DELETION, "tt", dir, name));
 }
 
 void change_queue_begin_batch(struct manifest *m)

@@ -3,12 +3,8 @@
 
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared)
 {
-        sqlite3_stmt *s = manifest_prepare(m, SQL_LINKS_COUNT, "ii", (int64_t)inode, (int64_t)shared);
-        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
-
-        if (s)
-                sqlite3_reset(s);
-        return n;
+        return manifest_query_number(
+                m, manifest_prepare(m, SQL_LINKS_COUNT, "ii", (int64_t)inode, (int64_t)shared));
 }
 
 void manifest_update_hard_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime)

@@ -61,6 +61,12 @@ void manifest_mark_old_names_missing(struct manifest *m, const uint8_t name[stat
                                           (int64_t)s.version, (int64_t)s.timeline));
 }
 
+bool manifest_is_inode_out_of_sight(struct manifest *m, uint64_t inode)
+{
+        return manifest_query_number(m,
+                                     manifest_prepare(m, SQL_UNLINKED_NAME_UNRESOLVED, "i", (int64_t)inode));
+}
+
 void manifest_expire_unlinked_names(struct manifest *m)
 {
         manifest_content_prune(m, CONTENT_UNLINKED_NAMES, 0);
@@ -84,11 +90,9 @@ void manifest_record_renames_of_inode(struct manifest *m, const struct rename_re
 {
         /* Check first whether the inode had another name. Most files had none, and this SELECT costs much
          * less than an INSERT ... SELECT that inserts nothing. */
-        sqlite3_stmt *s = manifest_prepare(m, SQL_UNLINKED_NAME_EXISTS, "i", (int64_t)inode);
-        bool any = manifest_step(m, s);
+        bool any =
+                manifest_query_number(m, manifest_prepare(m, SQL_UNLINKED_NAME_EXISTS, "i", (int64_t)inode));
 
-        if (s)
-                sqlite3_reset(s);
         if (!any)
                 return;
         manifest_exec(m, manifest_prepare(m, SQL_RENAME_RESOLVE, "hiii", f->new_path_hash,

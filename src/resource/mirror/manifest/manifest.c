@@ -118,6 +118,8 @@ static const char *const statement_sql[SQL_STATEMENT_COUNT] = {
         [SQL_CONTENT_MARK_OLD] = "UPDATE content SET version = 0 WHERE list = ?",
         [SQL_RENAME_ADD] = "REPLACE INTO former VALUES(?, ?, ?, ?)",
         [SQL_UNLINKED_NAME_EXISTS] = "SELECT 1 FROM content WHERE list = 3 AND born = ?",
+        [SQL_UNLINKED_NAME_UNRESOLVED] = "SELECT 1 FROM content WHERE list = 3 AND born = ? AND "
+                                         "version >= (SELECT min(version) FROM content WHERE list = 0)",
         [SQL_RENAME_RESOLVE] =
                 "REPLACE INTO former SELECT ?, hash, ?, ? FROM content WHERE list = 3 AND born = ?",
         [SQL_UNLINKED_NAME_DELETE] = "DELETE FROM content WHERE list = 3 AND born = ?",
@@ -155,6 +157,7 @@ static const char *const statement_sql[SQL_STATEMENT_COUNT] = {
                 "FROM entry WHERE kind <> 0 AND NOT EXISTS(SELECT 1 FROM wanted WHERE "
                 "wanted.dir = entry.dir AND wanted.name = entry.name)",
         [SQL_QUEUE_COUNT] = "SELECT count(*) FROM wanted",
+        [SQL_QUEUE_BYTES] = "SELECT total(size) FROM wanted",
         [SQL_QUEUE_HAS_TOMBSTONE] =
                 "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0 AND born <> 0",
         [SQL_QUEUE_HAS_DELETION] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0",
@@ -244,6 +247,15 @@ void manifest_exec(struct manifest *m, sqlite3_stmt *s)
 {
         while (manifest_step(m, s))
                 ;
+}
+
+uint64_t manifest_query_number(struct manifest *m, sqlite3_stmt *s)
+{
+        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+
+        if (s)
+                sqlite3_reset(s);
+        return n;
 }
 
 bool manifest_column_text(sqlite3_stmt *s, int column, char *to, size_t size)
@@ -434,11 +446,8 @@ void manifest_release_memory(struct manifest *m)
 bool manifest_is_empty(struct manifest *m)
 {
         manifest_begin(m);
-        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_EXISTS, "");
-        bool any = manifest_step(m, s);
+        bool any = manifest_query_number(m, manifest_prepare(m, SQL_ROW_EXISTS, ""));
 
-        if (s)
-                sqlite3_reset(s);
         return manifest_commit(m) == 0 && !any;
 }
 

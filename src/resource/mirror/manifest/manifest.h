@@ -189,6 +189,8 @@ void manifest_content_for_each(struct manifest *m, enum content_list list, conte
 /* Looks up a hash in a list. Returns false if it is not there. */
 bool manifest_content_get(struct manifest *m, enum content_list list,
                           const uint8_t hash[static MIRROR_HASH_SIZE], struct content_record *ret_content);
+/* Returns true if the inode has lost its name, and its content may still be in CONTENT_VANISHED. */
+bool manifest_is_inode_out_of_sight(struct manifest *m, uint64_t inode);
 /* Expires old records in CONTENT_UNLINKED_NAMES, the list of paths whose files may have been renamed. Called
  * when this node starts as the primary. The records from its previous time as primary are kept once more, and
  * older ones are removed. */
@@ -273,6 +275,7 @@ void change_queue_remove(struct manifest *m, const char *dir, const char *name);
  * sent its full file list, because the queue then contains every entry that should exist. */
 void change_queue_add_implied_deletions(struct manifest *m, struct version_stamp s);
 uint64_t change_queue_count(struct manifest *m);
+uint64_t change_queue_count_bytes(struct manifest *m);
 /* Returns true if the primary has explicitly sent the deletion of this name. Deletions that
  * change_queue_add_implied_deletions() has added do not count. */
 bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, const char *name);

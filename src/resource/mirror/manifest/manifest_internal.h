@@ -50,6 +50,7 @@ enum manifest_statement {
         SQL_CONTENT_MARK_OLD,
         SQL_RENAME_ADD,
         SQL_UNLINKED_NAME_EXISTS,
+        SQL_UNLINKED_NAME_UNRESOLVED,
         SQL_RENAME_RESOLVE,
         SQL_UNLINKED_NAME_DELETE,
         SQL_RENAME_SINCE,
@@ -72,6 +73,7 @@ enum manifest_statement {
         SQL_QUEUE_REMOVE,
         SQL_QUEUE_DELETE_UNLISTED,
         SQL_QUEUE_COUNT,
+        SQL_QUEUE_BYTES,
         SQL_QUEUE_HAS_TOMBSTONE,
         SQL_QUEUE_HAS_DELETION,
         SQL_QUEUE_RESET_STATES,
@@ -98,6 +100,8 @@ sqlite3_stmt *manifest_prepare(struct manifest *m, enum manifest_statement q, co
 bool manifest_step(struct manifest *m, sqlite3_stmt *s);
 /* Executes a statement that returns no rows. */
 void manifest_exec(struct manifest *m, sqlite3_stmt *s);
+/* Returns the integer in the first row of the result, or 0 if there is no row. */
+uint64_t manifest_query_number(struct manifest *m, sqlite3_stmt *s);
 
 /* Creates the tables that do not exist. Returns 0 or a negative errno. */
 int manifest_create_schema(struct manifest *m);

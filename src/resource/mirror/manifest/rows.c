@@ -173,12 +173,8 @@ bool manifest_find_other_hard_link(struct manifest *m, uint64_t inode, const cha
 
 bool manifest_is_active_vm_image(struct manifest *m, uint64_t inode, const char *dir, const char *name)
 {
-        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_IS_VM_IMAGE, "itt", (int64_t)inode, dir, name);
-        bool is = manifest_step(m, s);
-
-        if (s)
-                sqlite3_reset(s);
-        return is;
+        return manifest_query_number(
+                m, manifest_prepare(m, SQL_ROW_IS_VM_IMAGE, "itt", (int64_t)inode, dir, name));
 }
 
 void manifest_for_each_vm_image(struct manifest *m, manifest_row_fn *on_row, void *user)
@@ -197,12 +193,7 @@ void manifest_for_each_change(struct manifest *m, struct version_stamp after, ma
 
 uint64_t manifest_count_files(struct manifest *m)
 {
-        sqlite3_stmt *s = manifest_prepare(m, SQL_FILE_COUNT, "");
-        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
-
-        if (s)
-                sqlite3_reset(s);
-        return n;
+        return manifest_query_number(m, manifest_prepare(m, SQL_FILE_COUNT, ""));
 }
 
 void manifest_for_each_row(struct manifest *m, manifest_row_fn *on_row, void *user)
@@ -296,11 +287,9 @@ void manifest_delete_old_tombstones(struct manifest *m, uint64_t line)
 
 uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned keep)
 {
-        sqlite3_stmt *s = manifest_prepare(m, SQL_TOMBSTONE_CUTOFF, "ii", (int64_t)line, (int64_t)keep);
-        uint64_t version = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+        uint64_t version = manifest_query_number(
+                m, manifest_prepare(m, SQL_TOMBSTONE_CUTOFF, "ii", (int64_t)line, (int64_t)keep));
 
-        if (s)
-                sqlite3_reset(s);
         if (version > 0)
                 manifest_exec(
                         m, manifest_prepare(m, SQL_TOMBSTONE_PRUNE, "ii", (int64_t)line, (int64_t)version));

@@ -89,6 +89,7 @@ void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
         writer_put_u8(to, s->supports_chunks);
         writer_put_u64(to, s->continued_timeline);
         encode_name(to, s->exclude);
+        writer_put_u32(to, s->features);
         channel_end_message(w);
 }
 
@@ -103,6 +104,7 @@ void proto_decode_welcome(struct reader *r, struct proto_welcome *ret)
         ret->exclude[0] = '\0';
         if (reader_remaining(r))
                 decode_name(r, ret->exclude, sizeof(ret->exclude));
+        ret->features = reader_remaining(r) ? reader_get_u32(r) : 0;
         r->failed |= ret->timeline == 0 || ret->timeline > INT64_MAX;
         if (!r->failed)
                 memcpy(ret->seed, seed, HASH_SEED_SIZE);
@@ -187,8 +189,8 @@ void proto_send_changes_request(struct channel *w, const struct proto_changes_re
         writer_put_u64(to, a->position);
         writer_put_u32(to, a->inline_budget);
         encode_name(to, a->error);
-        if (a->warning[0])
-                encode_name(to, a->warning);
+        encode_name(to, a->warning);
+        writer_put_u32(to, a->transferring);
         channel_end_message(w);
 }
 
@@ -203,6 +205,7 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
         ret->inline_budget = reader_remaining(r) ? reader_get_u32(r) : 0;
         decode_optional_text(r, ret->error);
         decode_optional_text(r, ret->warning);
+        ret->transferring = reader_remaining(r) ? reader_get_u32(r) : 0;
         r->failed |= ret->after_version > INT64_MAX;
 }
 
@@ -284,7 +287,10 @@ static struct writer *begin_file_request(struct channel *w, enum proto_tag tag,
 
 void proto_send_file_request(struct channel *w, enum proto_tag tag, const struct proto_file_request *g)
 {
-        (void)begin_file_request(w, tag, g);
+        struct writer *to = begin_file_request(w, tag, g);
+
+        if (g->slice_ms)
+                writer_put_u32(to, g->slice_ms);
         channel_end_message(w);
 }
 
@@ -308,7 +314,7 @@ void proto_send_chunk_list(struct channel *w, const uint8_t *chunks, size_t coun
         channel_end_message(w);
 }
 
-void proto_decode_file_request(struct reader *r, struct proto_file_request *ret)
+static void decode_file_range(struct reader *r, struct proto_file_request *ret)
 {
         decode_name(r, ret->dir, sizeof(ret->dir));
         decode_name(r, ret->name, sizeof(ret->name));
@@ -317,9 +323,15 @@ void proto_decode_file_request(struct reader *r, struct proto_file_request *ret)
         r->failed |= !is_valid_path(ret->dir, ret->name) || ret->size > INT64_MAX || ret->offset > ret->size;
 }
 
+void proto_decode_file_request(struct reader *r, struct proto_file_request *ret)
+{
+        decode_file_range(r, ret);
+        ret->slice_ms = reader_remaining(r) ? reader_get_u32(r) : 0;
+}
+
 void proto_decode_upload(struct reader *r, struct proto_upload *ret)
 {
-        proto_decode_file_request(r, &ret->file);
+        decode_file_range(r, &ret->file);
         ret->inode = reader_get_u64(r);
 }
 
@@ -351,6 +363,21 @@ void proto_decode_root_attributes(struct reader *r, struct item *ret)
                 return;
         item_destroy(ret);
         r->failed = true;
+}
+
+void proto_send_progress(struct channel *w, const char *text)
+{
+        writer_put_text(channel_begin_message(w, PROTO_PROGRESS, 256), text);
+        channel_end_message(w);
+}
+
+void proto_send_slice_end(struct channel *w, uint64_t end)
+{
+        struct writer *to = channel_begin_message(w, PROTO_FILE_END, 16);
+
+        writer_put_u8(to, 0);
+        writer_put_u64(to, end);
+        channel_end_message(w);
 }
 
 void proto_send_file_end(struct channel *w, bool whole)

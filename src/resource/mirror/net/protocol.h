@@ -32,7 +32,8 @@ enum proto_tag {
         PROTO_GET_FILE, /* from the replica: request for a file, up to a given size */
         /* from the primary: file data with its offset */
         PROTO_FILE_DATA,
-        /* from the primary: end of the reply about a file; its status byte is 0 if the reply is complete */
+        /* from the primary: end of the reply about a file; its status byte is 0 if the reply is complete.
+         * After a slice, the offset of its end follows. */
         PROTO_FILE_END,
         /* from the replica: like PROTO_GET_CHUNK_LIST, but for the hashes of fixed blocks of PROTO_BLOCK_SIZE
          * bytes */
@@ -56,6 +57,8 @@ enum proto_tag {
         /* from the primary: a large file that is still being written and can be fetched in advance
          * (primary/upload.h); only with PROTO_FEATURE_PREFETCH */
         PROTO_UPLOAD,
+        /* from the replica: a text that says how much it has copied; only with PROTO_PRIMARY_SLICES */
+        PROTO_PROGRESS,
 };
 
 #define PROTO_BLOCK_SIZE  (1 << 16) /* block size for PROTO_GET_BLOCK_HASHES, in bytes */
@@ -74,6 +77,9 @@ enum proto_tag {
 /* the replica itself refuses a primary that never had its changes (mirror rule M32) */
 #define PROTO_FEATURE_FORK_CHECK 32U
 
+/* Bits of proto_welcome.features. Earlier releases send none. */
+#define PROTO_PRIMARY_SLICES 1U /* the primary knows `slice_ms`, `transferring` and PROTO_PROGRESS */
+
 struct proto_hello {
         char node[64];
         char epoch[24];
@@ -89,6 +95,7 @@ struct proto_welcome {
         uint64_t continued_timeline;
         /* the primary's `exclude` patterns; earlier releases neither send nor read them */
         char exclude[MIRROR_EXCLUDE_BYTES_MAX];
+        uint32_t features;
 };
 struct proto_changes_request {
         /* send the changes after this version */
@@ -100,6 +107,7 @@ struct proto_changes_request {
         uint32_t inline_budget;          /* maximum total bytes of inline content in the reply */
         char error[PROTO_REASON_SIZE];   /* why a change could not be applied, or ""; optional */
         char warning[PROTO_REASON_SIZE]; /* a problem of the replica's files, or ""; optional */
+        uint32_t transferring; /* how many of the `unfinished` entries are arriving in slices; optional */
 };
 struct proto_changes_end {
         /* All changes up to `version` have been sent. For each file that vanished up to the version
@@ -118,11 +126,12 @@ struct proto_changes_end {
 };
 struct proto_file_request {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
-        uint64_t size;   /* end of the requested range */
-        uint64_t offset; /* start of the requested range, for PROTO_GET_RANGE */
+        uint64_t size;     /* end of the requested range */
+        uint64_t offset;   /* start of the requested range, for PROTO_GET_RANGE */
+        uint32_t slice_ms; /* unless 0, the primary ends its reply after this time; optional */
 };
 struct proto_upload {
-        struct proto_file_request file; /* the file with its current size */
+        struct proto_file_request file; /* the file, with the size that may be fetched in advance */
         uint64_t inode;
 };
 
@@ -150,6 +159,8 @@ void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes,
 void proto_send_inline_content(struct channel *w, const void *bytes, size_t n);
 void proto_send_root_attributes(struct channel *w, const struct item *is);
 void proto_send_file_end(struct channel *w, bool whole);
+void proto_send_slice_end(struct channel *w, uint64_t end);
+void proto_send_progress(struct channel *w, const char *text);
 
 /* Each of the following functions makes the reader fail if the message is invalid. */
 void proto_decode_hello(struct reader *r, struct proto_hello *ret);

@@ -74,7 +74,7 @@ static void find_unsendable_file(void *user, struct snapshot_file *f)
  * raised for about one more such cycle, so that it does not flap. */
 void busy_problem_update(struct scan *l, int64_t loss_ms, int64_t *until_ms)
 {
-        const struct pending_file *oldest = pending_oldest(&l->pending);
+        const struct busy_file *oldest = busy_files_oldest_pending(l->busy_files);
         struct unsendable_search unsendable = {.snapshots = l->snapshots};
         char slowest[ITEM_PATH_SIZE];
         int64_t now = mirror_now_ms(),

@@ -110,7 +110,7 @@ static int perform_handshake(struct connection *c)
 {
         struct mirror_server *s = c->server;
         struct proto_hello hello;
-        struct proto_welcome w = {.supports_chunks = true};
+        struct proto_welcome w = {.supports_chunks = true, .features = PROTO_PRIMARY_SLICES};
         char why[TREE_ERROR_SIZE] = "";
         struct reader r;
         uint8_t tag;
@@ -201,6 +201,9 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         r->resolved_version = c->resolved_version;
         r->has_final_reply = c->sent_final_reply;
         r->unfinished = a->unfinished;
+        r->transferring = a->transferring;
+        if (!a->transferring)
+                r->progress[0] = '\0';
         text_copy(r->error, sizeof(r->error), a->error);
         text_copy(r->warning, sizeof(r->warning), a->warning);
         r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);
@@ -212,8 +215,10 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         if (a->position >= c->server->version &&
             mirror_server_published_until(c->server, r->last_request_ms) > r->caught_up_ms)
                 r->caught_up_ms = mirror_server_published_until(c->server, r->last_request_ms);
-        if (!r->is_external && r->position > best->position)
-                best->position = r->position;
+        /* The position does not show the changes that have passed a large file (mirror rule M37). */
+        uint64_t reached = a->transferring && a->position ? a->after_version : a->position;
+        if (!r->is_external && reached > best->position)
+                best->position = reached;
         if (!r->is_external && r->caught_up_ms > best->caught_up_ms)
                 best->caught_up_ms = r->caught_up_ms;
         if (a->position >= c->server->base_version && a->unfinished == 0)
@@ -299,7 +304,7 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         struct mirror_server *s = c->server;
         struct proto_changes_end changes_end = {.full_listing = a->full_listing};
 
-        snapshot_reader_end_batch(&c->snapshots, a->unfinished == 0);
+        snapshot_reader_end_batch(&c->snapshots, a->unfinished == a->transferring);
         pthread_mutex_lock(&s->lock);
         record_replica_progress(c, a);
         uint32_t maximum = s->draining ? SHUTDOWN_POLL_MS : LONG_POLL_MAX_MS;
@@ -344,8 +349,8 @@ static int send_changes(struct connection *c, const struct proto_changes_request
                                               .version = changes_end.full_listing ? 0 : a->after_version};
                 manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
         }
-        if (c->features & PROTO_FEATURE_PREFETCH && s->rate == 0 && !c->sent_final_reply)
-                upload_offer_for_prefetch(c->channel, c->tree, c->manifest);
+        if (c->features & PROTO_FEATURE_PREFETCH)
+                upload_announce(c->channel, c->tree, c->manifest, s->rate == 0 && !c->sent_final_reply);
         int error = manifest_commit(c->manifest);
         if (changes_end.full_listing)
                 manifest_release_memory(c->manifest);
@@ -397,12 +402,16 @@ static int serve_requests(struct connection *c)
                                 proto_send_file_end(c->channel, false);
                         else if (!r.failed)
                                 file_sender_handle_request(&sender, tag, &g);
-                        /* Flush only when no further request is waiting, so that the replies go out
-                         * together. */
-                        error = r.failed                               ? -EBADMSG
-                                : channel_wait_readable(c->channel, 0) ? 0
-                                                                       : channel_flush(c->channel);
+                } else if (tag == PROTO_PROGRESS) {
+                        pthread_mutex_lock(&c->server->lock);
+                        proto_decode_text(&r, c->replica->progress, sizeof(c->replica->progress));
+                        pthread_mutex_unlock(&c->server->lock);
                 }
+                if (r.failed)
+                        return -EBADMSG;
+                /* Flush only when no further request is waiting, so that the replies go out together. */
+                if (!error && !channel_wait_readable(c->channel, 0))
+                        error = channel_flush(c->channel);
         }
         return error;
 }

@@ -70,10 +70,14 @@ static size_t send_file_data_message(const struct file_sender *c, int fd, uint64
         return channel_send_large_message(c->channel, PROTO_FILE_DATA, 8 + (size_t)n) == 0 ? (size_t)n : 0;
 }
 
-/* Sends the file's data and skips its holes. */
-static bool send_file(const struct file_sender *c, int fd, uint64_t from, uint64_t size)
+/* Sends the file's data and skips its holes. `*ret_end` is the offset that the reply has reached. */
+static bool send_file(const struct file_sender *c, int fd, const struct proto_file_request *g,
+                      uint64_t *ret_end)
 {
-        for (uint64_t at = from, end = from; at < size;) {
+        int64_t until = g->slice_ms ? mirror_now_ms() + g->slice_ms : INT64_MAX;
+        uint64_t at = g->offset, size = g->size;
+
+        for (uint64_t end = at; at < size && (at == g->offset || *c->active_ms < until);) {
                 if (at == end) {
                         at = sparse_hole_end(fd, at, size);
                         end = sparse_data_end(fd, at, size);
@@ -86,6 +90,7 @@ static bool send_file(const struct file_sender *c, int fd, uint64_t from, uint64
                 *c->active_ms = mirror_now_ms();
                 at += n;
         }
+        *ret_end = at;
         return true;
 }
 
@@ -156,13 +161,17 @@ static bool send_chunk_list(const struct file_sender *c, int fd, uint64_t size)
 void file_sender_handle_request(const struct file_sender *c, uint8_t tag, const struct proto_file_request *g)
 {
         int fd = file_sender_open_file(c->tree, c->snapshots, g);
+        uint64_t end = 0;
         bool whole = fd != -1 && (tag == PROTO_GET_BLOCK_HASHES ? send_block_hashes(c, fd, g->size)
                                   : tag == PROTO_GET_CHUNK_LIST ? send_chunk_list(c, fd, g->size)
-                                                                : send_file(c, fd, g->offset, g->size));
+                                                                : send_file(c, fd, g, &end));
 
         if (fd != -1)
                 close(fd);
         if (whole && tag != PROTO_GET_RANGE)
                 scrub_record_fetch(g->dir, g->name, g->size);
-        proto_send_file_end(c->channel, whole);
+        if (whole && g->slice_ms)
+                proto_send_slice_end(c->channel, end);
+        else
+                proto_send_file_end(c->channel, whole);
 }

@@ -8,6 +8,7 @@
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/primary/busy_problem.h"
 #include "resource/mirror/primary/requests.h"
+#include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/growing_files.h"
 #include "resource/mirror/snapshot/scan.h"
 #include "resource/mirror/snapshot/snapshot.h"
@@ -56,7 +57,7 @@ static int64_t min_time(int64_t a, int64_t b)
 
 int64_t primary_oldest_unpublished_time(const struct mirror_primary *l)
 {
-        const struct pending_file *oldest = pending_oldest(&l->scan.pending);
+        const struct busy_file *oldest = busy_files_oldest_pending(l->scan.busy_files);
 
         return min_time(l->unscanned_ms, oldest ? oldest->since_ms : NOTHING_UNPUBLISHED);
 }
@@ -67,7 +68,7 @@ int64_t primary_oldest_unpublished_time(const struct mirror_primary *l)
  * time since the events were last read. */
 static void report_unpublished_age(struct mirror_primary *l, bool idle)
 {
-        const struct pending_file *oldest = pending_oldest(&l->scan.pending);
+        const struct busy_file *oldest = busy_files_oldest_pending(l->scan.busy_files);
         int64_t since =
                 min_time(primary_oldest_unpublished_time(l), idle ? NOTHING_UNPUBLISHED : l->events_read_ms);
         char why[TREE_ERROR_SIZE];
@@ -167,7 +168,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         uint64_t before = k->version, resolved = l->resolved_version;
         int64_t since = min_time(primary_oldest_unpublished_time(l), l->events_read_ms),
                 after = k->changes_since_ms;
-        unsigned deferred = l->skip_deferred ? 0 : PENDING_RESCAN;
+        unsigned deferred = l->skip_deferred ? 0 : PENDING_RESCAN | PENDING_UPLOAD;
         struct path_set marks = {0};
 
         k->changes_since_ms = l->events_read_ms;
@@ -190,10 +191,11 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         uint64_t put_off = k->deferred, errors = k->errors;
         k->deferred = k->errors = 0;
         manifest_begin(m->manifest);
-        pending_scan_begin(&k->pending, deferred);
+        busy_files_scan_begin(k->busy_files, deferred);
         scan_dirty_paths(k, &marks);
         rescan_to_confirm_renames(l);
-        pending_scan_end(&k->pending);
+        busy_files_scan_end(k->busy_files);
+        upload_save_list(k);
         k->changes_since_ms = after;
         if (!l->skip_deferred && m->file_events && k->deferred == 0 && k->errors == 0 &&
             !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->in_full_scan)
@@ -431,6 +433,7 @@ int primary_begin_timeline(struct mirror_primary *l)
 
         if (error < 0)
                 return error;
+        primary_finish_flush(l, true);
         error = history_begin_timeline(m, mirror_server_newest_timeline(m->server), &l->scan.timeline,
                                        &l->history, &l->continued_timeline);
         quarantine_held_files(l);
@@ -499,6 +502,8 @@ static int next_timeout_ms(const struct mirror_primary *l)
 
         if (path_set_has_entries(&l->scan.rescan_paths) || l->resolved_version < l->scan.version)
                 return l->next_rescan_ms > now ? (int)(l->next_rescan_ms - now) : 1;
+        if (l->syncing_version)
+                return RESCAN_DELAY_MS;
         if (l->scan.busy_paths.count > 0 && l->next_busy_scan_ms < next)
                 next = l->next_busy_scan_ms;
         return next > now ? (int)(next - now < 1000 ? next - now : 1000) : 0;
@@ -525,12 +530,13 @@ void primary_role_end(struct mirror_primary *l)
         struct mirror *m = l->mirror;
 
         mirror_server_stop(m->server, "has stopped sending files; this replica reconnects automatically");
+        primary_finish_flush(l, true);
         snapshot_discard_all(&l->scan);
         /* Move the paths that still need scanning to `m->dirty_paths`, where the next primary or replica
          * thread finds them. */
         path_set_move(&l->scan.rescan_paths, &m->dirty_paths);
         path_set_move(&l->scan.busy_paths, &m->dirty_paths);
-        pending_clear(&l->scan.pending);
+        busy_files_clear(l->scan.busy_files);
         inner_mounts_destroy(&l->scan.mounts);
         growing_files_unwatch_all();
         busy_problem_clear(&l->busy_problem_until_ms);

@@ -32,6 +32,9 @@ struct mirror_primary {
         /* the newest version whose files have been flushed to disk, and the newest version for which the
          * manifest has been flushed */
         uint64_t synced_version, checkpoint_version;
+        uint64_t
+                syncing_version; /* the version that `sync_thread` is flushing; 0 if there is no such thread */
+        pthread_t sync_thread;
         int64_t synced_ms, checkpoint_ms;
         /* some changes have not been announced to the replicas for several seconds; also stored in the
          * manifest as "unpublished" */
@@ -76,7 +79,10 @@ bool primary_scan_full(struct mirror_primary *l);
 int64_t primary_oldest_unpublished_time(const struct mirror_primary *l);
 /* Flushes the mirrored directory to disk, and records in the manifest which version is now durable. */
 void primary_flush_tree_to_disk(struct mirror_primary *l);
+/* Starts a flush in the background if one is due. With a large new file, a flush takes seconds. */
 void primary_flush_to_disk_if_due(struct mirror_primary *l);
+/* Records the result of the background flush if it has ended, or with `wait` in any case. */
+void primary_finish_flush(struct mirror_primary *l, bool wait);
 /* Ends the primary role in an orderly way. Announces the last changes, waits for the replicas to fetch them,
  * and records in `l->mirror->handover` how far they got. */
 void primary_shut_down(struct mirror_primary *l);

@@ -86,7 +86,7 @@ static int64_t scan_everything(struct mirror_primary *l)
 static void update_request_result(const struct mirror_primary *l, struct publish_request *r,
                                   int64_t scanned_ms)
 {
-        const struct pending_file *oldest = pending_oldest(&l->scan.pending);
+        const struct busy_file *oldest = busy_files_oldest_pending(l->scan.busy_files);
 
         r->scanned |= scanned_ms >= r->requested_ms;
         if (r->scanned && primary_oldest_unpublished_time(l) >= r->requested_ms)

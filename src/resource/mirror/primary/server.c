@@ -242,7 +242,8 @@ static struct catch_up_status get_catch_up_status(const struct mirror_server *s,
                 if (r->position >= version)
                         used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
                 /* Retries of a file that never arrives do not count as progress. */
-                if (is_successor && r->attempted_version < version && r->active_ms > is.successor_active_ms)
+                if (is_successor && (r->attempted_version < version || r->transferring) &&
+                    r->active_ms > is.successor_active_ms)
                         is.successor_active_ms = r->active_ms;
         }
         is.all_caught_up = s->nodes[0] != '\0';

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "resource/mirror/fs/tree.h"
+#include "resource/mirror/ipc.h"
 #include "resource/mirror/manifest/hash.h"
 #include "resource/mirror/manifest/timelines.h"
 #include "resource/mirror/net/channel.h"
@@ -39,7 +40,9 @@ struct connected_replica {
         /* up to this version, the replica has been told that it may discard the old files that it kept in
          * case of a rename (mirror rule M14) */
         uint64_t resolved_version;
-        uint64_t unfinished;     /* number of entries that the replica has not applied yet */
+        uint64_t unfinished;   /* number of entries that the replica has not applied yet */
+        uint32_t transferring; /* how many of these entries are arriving in slices */
+        char progress[MIRROR_PROGRESS_SIZE];
         char error[256];         /* why the replica could not apply a change, or "" */
         char warning[256];       /* a problem of the replica's files, or "" */
         int64_t last_request_ms; /* time of the last request (CLOCK_BOOTTIME) */

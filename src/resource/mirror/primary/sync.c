@@ -17,19 +17,42 @@ static int persist_number(struct mirror_primary *l, const char *name, uint64_t v
         return error ? error : manifest_sync(m);
 }
 
-void primary_flush_tree_to_disk(struct mirror_primary *l)
+/* Returns NULL on failure. */
+static void *run_flush(void *tree)
 {
-        uint64_t version = l->scan.version;
+        return tree_sync_file_system(tree) == 0 ? tree : NULL;
+}
 
+static void start_flush(struct mirror_primary *l)
+{
         l->synced_ms = mirror_now_ms();
         l->next_sync_ms = l->synced_ms + SYNC_INTERVAL_MS;
-        if (version != l->synced_version && tree_sync_file_system(&l->mirror->tree) == 0 &&
-            persist_number(l, "synced", version) == 0)
-                l->synced_version = version;
+        if (!l->syncing_version && l->scan.version != l->synced_version &&
+            pthread_create(&l->sync_thread, NULL, run_flush, &l->mirror->tree) == 0)
+                l->syncing_version = l->scan.version;
+}
+
+void primary_finish_flush(struct mirror_primary *l, bool wait)
+{
+        void *flushed = NULL;
+
+        if (!l->syncing_version || (wait ? pthread_join : pthread_tryjoin_np)(l->sync_thread, &flushed) != 0)
+                return;
+        if (flushed && persist_number(l, "synced", l->syncing_version) == 0)
+                l->synced_version = l->syncing_version;
+        l->syncing_version = 0;
+}
+
+void primary_flush_tree_to_disk(struct mirror_primary *l)
+{
+        primary_finish_flush(l, true);
+        start_flush(l);
+        primary_finish_flush(l, true);
 }
 
 void primary_flush_to_disk_if_due(struct mirror_primary *l)
 {
+        primary_finish_flush(l, false);
         struct best_replica_progress best = mirror_server_best_progress(l->mirror->server);
         int64_t now = mirror_now_ms();
         bool shared = best.position > l->synced_version,
@@ -42,7 +65,7 @@ void primary_flush_to_disk_if_due(struct mirror_primary *l)
          * appear to have newer files (mirror rule M22). */
         bool lagging = unpublished || (shared && best.caught_up_ms < now - LAGGING_SYNC_INTERVAL_MS);
         if (now >= l->next_sync_ms || (lagging && now >= l->synced_ms + LAGGING_SYNC_INTERVAL_MS)) {
-                primary_flush_tree_to_disk(l);
+                start_flush(l);
         } else if (shared && l->checkpoint_version != l->scan.version &&
                    now >= l->checkpoint_ms + CHECKPOINT_INTERVAL_MS) {
                 l->checkpoint_ms = now;

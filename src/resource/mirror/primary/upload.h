@@ -1,18 +1,18 @@
-/* Tracks a large new file that is still being written on the primary. The file is not in the manifest yet,
- * but the replicas may fetch its beginning in advance (replica/prefetch.h). The process tracks one such file
- * at a time. */
+/* An upload is a large new file that the primary has not published yet, because the file is still being
+ * written or hashed (mirror rule M37). An upload delays no other file, and does not count as lag. The replicas
+ * learn its name, and may fetch its beginning in advance (apply/transfer.h). */
 #pragma once
 
-#include "resource/mirror/fs/tree.h"
 #include "resource/mirror/net/protocol.h"
+#include "resource/mirror/scan/content.h"
 
-/* Minimum size in bytes of a file that replicas fetch while it is still being written. A smaller file is
- * transferred quickly enough once it is complete. */
-#define UPLOAD_SIZE_MIN (32 << 20)
-
-/* Records a large file that is still being written, so that replicas can fetch it in advance. Called by each
- * scan that postpones reading the file. */
-void upload_track_file(const char *dir, const char *name, uint64_t size);
-/* Sends PROTO_UPLOAD if a large new file is still being written (upload_track_file()). Must be called in the
- * same manifest transaction in which the changed entries were sent. */
-void upload_offer_for_prefetch(struct channel *w, const struct mirror_tree *t, struct manifest *m);
+/* Returns false if the open file `fd`, whose status is `st`, must be read in the normal way. Otherwise
+ * `*ret_result` is CONTENT_UPLOAD, or CONTENT_OK once `ret_hash` is the hash of the finished file. */
+bool upload_read_file(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st,
+                      enum content_result *ret_result, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
+/* Stores the list of uploads in the manifest. Called before a scan commits, so that no replica receives a link
+ * to an upload without knowing of that upload. */
+void upload_save_list(struct scan *l);
+/* Sends PROTO_UPLOAD for each upload. Must be called in the manifest transaction in which the changed entries
+ * were sent. Without `prefetch`, the replica learns only the names. */
+void upload_announce(struct channel *w, const struct mirror_tree *t, struct manifest *m, bool prefetch);

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -16,6 +17,9 @@
 /* ms after which a replica outside the cluster accepts a primary with older files than its own (mirror rule
  * M10) */
 #define STALE_PRIMARY_WAIT_MS 60000
+/* Each batch fetches large files for this many ms, plus this many round trips, which keeps a long link busy. */
+#define SLICE_MS          100
+#define SLICE_ROUND_TRIPS 10
 
 static int open_socket(const struct mirror *m, const struct ip *owner)
 {
@@ -94,7 +98,7 @@ static int switch_timeline(struct mirror_replica *f, const struct proto_welcome 
         c->timeline = w->timeline;
         c->base_version = w->base_version;
         c->primary_history = w->history;
-        f->oldest_target = f->newest_target = (struct lag_target){0};
+        f->caught_up_targets = f->received_targets = (struct lag_targets){0};
         /* Restart the KEEP_REPLACED_FILES_MAX_MS timer (replica.c) for the new timeline. */
         f->all_applied_ms = mirror_now_ms();
         apply_switch_timeline(c, again, w->continued_timeline && w->continued_timeline == seen);
@@ -168,6 +172,14 @@ static void adopt_hash_seed_from_refusal(struct mirror_replica *f, struct reader
                 (void)mirror_init_hash_seed(f->mirror, seed);
 }
 
+static uint32_t choose_slice_ms(int fd)
+{
+        struct tcp_info tcp = {0};
+
+        (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &tcp, &(socklen_t){sizeof(tcp)});
+        return SLICE_MS + SLICE_ROUND_TRIPS * (tcp.tcpi_rtt / 1000);
+}
+
 /* Performs the handshake. Returns 0 or a negative errno: -EAGAIN if the primary is not ready or the replica
  * must scan first, and -EHOSTDOWN if a replica outside the cluster should try another node. */
 static int perform_handshake(struct mirror_replica *f)
@@ -221,6 +233,8 @@ static int perform_handshake(struct mirror_replica *f)
         if (error || !m->fully_scanned)
                 return error ? error : -EAGAIN;
         f->supports_chunks = w.supports_chunks;
+        f->applier.transfers.slice_ms =
+                w.features & PROTO_PRIMARY_SLICES ? choose_slice_ms(m->replica_socket) : 0;
         error = switch_timeline(f, &w);
         /* Discard the unapplied entries of the previous connection. The primary sends them again, starting
          * from this replica's position. */
@@ -256,7 +270,8 @@ void replica_disconnect_primary(struct mirror_replica *f)
         if (atomic_exchange(&f->mirror->connected, false))
                 mirror_wake_main_thread(f->mirror);
         mirror_register_replica_socket(f->mirror, -1);
-        prefetch_discard(&f->prefetch);
+        transfer_discard_all(&f->applier.transfers);
+        replica_progress_end(f);
         channel_close(f->channel);
         f->channel = NULL;
 }

@@ -62,6 +62,7 @@ static void scan_changed_paths(struct mirror_replica *f)
                 if (manifest_commit(m->manifest) < 0)
                         m->fully_scanned = false;
         }
+        busy_files_scan_end(k->busy_files);
         f->needs_full_listing |= k->changes > 0;
         k->changes = 0;
 }

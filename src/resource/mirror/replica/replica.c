@@ -50,13 +50,14 @@ static const void *get_inline_content(void *user, const struct queued_change *w)
 
 static int receive_content(void *user, const struct queued_change *w, int fd)
 {
-        const struct mirror_replica *f = user;
+        struct mirror_replica *f = user;
 
         if (w->item.size >= APPLY_LARGE_FILE_BYTES)
                 trash_reclaim_space(f->mirror->trash, w->item.size);
         int error = fd < 0 ? -EIO : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
 
-        return replica_receive_file(user, w, fd, error);
+        int taken = transfer_take_tail(&f->applier, w, error ? -1 : fd);
+        return taken == -ENOENT ? replica_receive_file(f, w, fd, error) : error ? error : taken;
 }
 
 /* --- Replicating from the primary --- */
@@ -71,14 +72,16 @@ static void update_status(struct mirror_replica *f)
                                         .received_ms = f->received_ms,
                                         .files = f->scan.files,
                                         .quarantined_count = c->quarantined_count};
-        bool jumped = is.caught_up_ms - f->mirror->status.caught_up_ms > LAG_DROP_NOTIFY_MS;
+        bool notify = is.caught_up_ms - f->mirror->status.caught_up_ms > LAG_DROP_NOTIFY_MS;
 
         text_copy(is.error_text, sizeof(is.error_text), c->error_text[0] ? c->error_text : f->read_error);
         text_copy(is.missing_text, sizeof(is.missing_text),
                   c->unfinished > 0 && c->error_text[0] ? c->error_text : f->unpublished_reason);
         text_copy(is.skipped_text, sizeof(is.skipped_text), f->scan.skipped_text);
+        is.unfinished += transfer_list_files(&c->transfers, is.large_files, sizeof(is.large_files));
+        notify |= strcmp(is.large_files, f->mirror->status.large_files) != 0;
         mirror_set_role_status(f->mirror, &is);
-        if (jumped)
+        if (notify)
                 mirror_wake_main_thread(f->mirror);
 }
 
@@ -147,7 +150,7 @@ static int receive_changes(struct mirror_replica *f, struct proto_changes_end *r
                 } else if (tag == PROTO_OWNER_NAME) {
                         id_map_receive_name(&f->id_map, &r);
                 } else if (tag == PROTO_UPLOAD) {
-                        prefetch_handle_announcement(f, &r);
+                        transfer_handle_announcement(&f->applier, &r);
                 } else if (tag == PROTO_RENAME) {
                         receive_rename(f, &r);
                 } else if (tag == PROTO_VANISHED_CONTENT) {
@@ -191,34 +194,33 @@ static void set_root_attributes(struct mirror_replica *f)
         f->root_is_new = error != 0;
 }
 
-static bool has_reached_target_version(const struct mirror_replica *f, const struct lag_target *d)
+static void add_lag_target(struct lag_targets *t, uint64_t version, int64_t ms)
 {
-        struct version_stamp newest = timelines_newest(&f->applier.local_history);
-
-        return d->requested_ms > 0 && newest.timeline == f->applier.timeline && newest.version >= d->version;
+        t->newest = (struct lag_target){.version = version, .ms = ms};
+        if (t->oldest.version == 0)
+                t->oldest = t->newest;
 }
 
-/* Updates the replication lag without comparing the clocks of two machines. Once the replica has reached the
- * version named in a reply, it has everything that the primary had announced when the request was sent.
- * Several replies may arrive during one disk flush, so if the newest reply's version has not been reached,
- * the oldest outstanding one is checked. */
+/* Advances `*ms` to the time of the newest target that `version` reaches. */
+static void reach_lag_targets(struct lag_targets *t, uint64_t version, int64_t *ms)
+{
+        while (t->oldest.version > 0 && t->oldest.version <= version) {
+                *ms = t->oldest.ms > *ms ? t->oldest.ms : *ms;
+                *t = (struct lag_targets){.oldest = t->newest};
+        }
+}
+
+/* A new large file delays a switchover, but does not prevent a failover (mirror rule M37). */
 static void update_lag(struct mirror_replica *f)
 {
-        struct lag_target reached = {0};
+        struct version_stamp position = timelines_newest(&f->applier.local_history);
+        uint64_t passed = f->applier.passed_version;
 
-        if (has_reached_target_version(f, &f->newest_target)) {
-                reached = f->newest_target;
-                f->oldest_target = f->newest_target = (struct lag_target){0};
-        } else if (has_reached_target_version(f, &f->oldest_target)) {
-                reached = f->oldest_target;
-                f->oldest_target = f->newest_target;
-        }
-        if (reached.covers_until_ms > f->caught_up_ms)
-                f->caught_up_ms = reached.covers_until_ms;
-        /* A switchover would leave the files of the primary's mount behind, so it must wait (mirror rule M21).
-         * A failover need not, because these files are then out of reach anyway. */
-        if (reached.requested_ms > f->received_ms && !f->primary_skips_mount)
-                f->received_ms = reached.requested_ms;
+        if (position.timeline != f->applier.timeline)
+                return;
+        reach_lag_targets(&f->caught_up_targets, passed > position.version ? passed : position.version,
+                          &f->caught_up_ms);
+        reach_lag_targets(&f->received_targets, position.version, &f->received_ms);
 }
 
 /* Flushes the replication position to disk, and then reports it to haven-core. A position is reported only
@@ -228,12 +230,14 @@ static int save_position(struct mirror_replica *f)
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
         struct mirror *m = f->mirror;
 
-        if (timelines_compare_stamps(newest, f->durable_position) == 0)
+        if (timelines_compare_stamps(newest, f->durable_position) == 0 &&
+            f->applier.passed_version == f->durable_passed_version)
                 return 0;
         int error = manifest_sync(m->manifest);
         if (error)
                 return error;
         f->durable_position = newest;
+        f->durable_passed_version = f->applier.passed_version;
         pthread_mutex_lock(&m->lock);
         m->status.position = newest;
         pthread_mutex_unlock(&m->lock);
@@ -262,23 +266,13 @@ static int flush_and_report_position(struct mirror_replica *f)
         return 0;
 }
 
-/* Reports the number of queued changes before they are applied, because the transfer may take a long time. */
-static void report_queue_length(const struct mirror_replica *f)
-{
-        struct mirror *m = f->mirror;
-        uint64_t wanted = change_queue_count(m->manifest);
-
-        pthread_mutex_lock(&m->lock);
-        m->status.unfinished = wanted;
-        m->status.last_message_ms = mirror_now_ms();
-        pthread_mutex_unlock(&m->lock);
-}
-
 static int apply_received_changes(struct mirror_replica *f, const struct proto_changes_end *changes_end)
 {
+        replica_progress_begin(f);
         change_hook_begin_batch(f->mirror->on_change);
         int error = apply_queued_changes(&f->applier, changes_end->version, changes_end->resolved_version);
         change_hook_end_batch(f->mirror->on_change, f->applier.applied > f->applier.unchanged);
+        replica_progress_end(f);
         return error;
 }
 
@@ -295,23 +289,26 @@ static bool lacks_only_busy_files(const struct mirror_replica *f, const struct p
 static void update_lag_after_reply(struct mirror_replica *f, const struct proto_changes_end *reply,
                                    int64_t now)
 {
-        f->primary_skips_mount = reply->skipped_mount[0] != '\0';
+        bool skips_mount = reply->skipped_mount[0] != '\0';
+
+        /* A switchover would leave the files of the primary's mount behind, so it must wait (mirror rule M21).
+         * A failover need not, because these files are then out of reach anyway. */
+        if (skips_mount)
+                f->received_targets = (struct lag_targets){0};
         /* A disk flush during this batch may have completed the version of an earlier reply. */
         update_lag(f);
         /* Changes that the primary has not announced yet count toward the lag, so subtract
          * their age (mirror rule M20). */
-        f->newest_target = (struct lag_target){.version = reply->version,
-                                               .covers_until_ms = now - reply->unpublished_ms,
-                                               .requested_ms = now};
-        if (f->primary_skips_mount && !reply->unpublished_reason[0])
+        add_lag_target(&f->caught_up_targets, reply->version, now - reply->unpublished_ms);
+        if (!skips_mount)
+                add_lag_target(&f->received_targets, reply->version, now);
+        if (skips_mount && !reply->unpublished_reason[0])
                 text_format(f->unpublished_reason, sizeof(f->unpublished_reason),
                             "on the primary, %s; unmount it or exclude the path", reply->skipped_mount);
         else
                 text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), reply->unpublished_reason);
-        if (f->oldest_target.requested_ms == 0)
-                f->oldest_target = f->newest_target;
         update_lag(f);
-        if (lacks_only_busy_files(f, reply) && !f->primary_skips_mount)
+        if (lacks_only_busy_files(f, reply) && !skips_mount)
                 f->received_ms = now;
 }
 
@@ -321,6 +318,22 @@ static void describe_problems(const struct mirror_replica *f, struct proto_chang
         text_copy(ask->error, sizeof(ask->error), f->applier.error_text);
         if (!mirror_problem_get(MIRROR_PROBLEM_QUARANTINED, ask->warning, sizeof(ask->warning)))
                 (void)mirror_problem_get(MIRROR_PROBLEM_UNSUPPORTED, ask->warning, sizeof(ask->warning));
+}
+
+/* Replaced files are kept while some changes are unapplied, unless the disk is full or
+ * KEEP_REPLACED_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone from its old
+ * name but not yet exist under its new name. A large file that is arriving may have taken the place of any file
+ * whose deletion has passed it, so these are kept however long the transfer takes (mirror rule M37). */
+static void discard_held_files(struct mirror_replica *f, const struct proto_changes_end *reply, int64_t now)
+{
+        struct applier *c = &f->applier;
+        uint64_t resolved = c->unfinished == 0 ? c->resolved_version : reply->resolved_version;
+        uint64_t limit = c->disk_full ? UINT64_MAX : transfer_oldest_version(&c->transfers, "");
+
+        if (c->unfinished == 0)
+                f->all_applied_ms = now;
+        if (c->unfinished == 0 || c->disk_full || now - f->all_applied_ms > KEEP_REPLACED_FILES_MAX_MS)
+                apply_discard_held_files(c, resolved < limit ? resolved : limit);
 }
 
 int replica_pull_changes(struct mirror_replica *f)
@@ -334,6 +347,7 @@ int replica_pull_changes(struct mirror_replica *f)
                                                                                      : f->long_poll_ms,
                 .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
                 .unfinished = change_queue_count(f->mirror->manifest) + f->root_is_new,
+                .transferring = f->applier.transfers.unfinished,
                 .position = newest.timeline == f->applier.timeline ? newest.version : 0};
         struct proto_changes_end changes_end = {0};
         int64_t now = mirror_now_ms();
@@ -343,9 +357,9 @@ int replica_pull_changes(struct mirror_replica *f)
                 change_queue_clear(f->mirror->manifest);
                 (void)manifest_commit(f->mirror->manifest);
         }
-        if (prefetch_is_due(&f->prefetch))
+        if (transfer_is_due(&f->applier.transfers))
                 ask.long_poll_ms = 0;
-        f->prefetch.announced = false;
+        transfer_begin_batch(&f->applier.transfers, ask.full_listing ? 0 : f->received_version);
         describe_problems(f, &ask);
         proto_send_changes_request(f->channel, &ask);
         int error = channel_flush(f->channel);
@@ -355,24 +369,15 @@ int replica_pull_changes(struct mirror_replica *f)
                 error = flush_and_report_position(f);
         small_files_begin(&f->applier.small_files, &f->applier);
         error = error ? error : receive_changes(f, &changes_end);
-        if (!error)
-                report_queue_length(f);
         error = error ? error : apply_received_changes(f, &changes_end);
         small_files_end(&f->applier.small_files);
         if (f->inline_cache)
                 inline_cache_clear(f->inline_cache);
         error = error ? error : save_position(f);
+        error = error ? error : transfer_end_batch(&f->applier);
         if (error)
                 return error;
-        if (f->applier.unfinished == 0)
-                f->all_applied_ms = now;
-        /* Keep the replaced files while some changes are unapplied, unless the disk is full or
-         * KEEP_REPLACED_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone
-         * from its old name but not yet exist under its new name. */
-        if (f->applier.unfinished == 0)
-                apply_discard_held_files(&f->applier, f->applier.resolved_version);
-        else if (f->applier.disk_full || now - f->all_applied_ms > KEEP_REPLACED_FILES_MAX_MS)
-                apply_discard_held_files(&f->applier, changes_end.resolved_version);
+        discard_held_files(f, &changes_end, now);
         /* If the manifest's disk is the full one, name the manifest in the error; the tree's disk may have
          * space. */
         if (f->applier.disk_full && !manifest_has_free_space(f->mirror->manifest))
@@ -390,7 +395,6 @@ int replica_pull_changes(struct mirror_replica *f)
         set_root_attributes(f);
         update_lag_after_reply(f, &changes_end, now);
         update_status(f);
-        error = prefetch_continue(f);
         /* The disk is full. Pause, so that the same files are not transferred again and again in vain. The
          * connection stays open, because deletions may free space. */
         if (f->applier.disk_full) {
@@ -400,7 +404,7 @@ int replica_pull_changes(struct mirror_replica *f)
         manifest_set_space_reserve(f->mirror->manifest_path, true);
         f->mirror->fully_scanned &= !f->applier.needs_rescan;
         f->applier.needs_rescan = false;
-        return error;
+        return 0;
 }
 
 void replica_role_init(struct mirror_replica *f, struct mirror *m)
@@ -422,7 +426,7 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
                                                             .receive = receive_content,
                                                             .fetch_delta = replica_fetch_delta,
                                                             .get_inline = get_inline_content,
-                                                            .take_prefetched = prefetch_take_file,
+                                                            .fetch_slice = replica_fetch_slice,
                                                             .user = f}},
                                      .scan = {.tree = &m->tree,
                                               .manifest = m->manifest,

@@ -8,20 +8,27 @@
 #include "resource/mirror/net/channel.h"
 #include "resource/mirror/net/protocol.h"
 #include "resource/mirror/replica/inline_cache.h"
-#include "resource/mirror/replica/prefetch.h"
 #include "resource/mirror/scan/scan.h"
 
 #define REPLICA_SCAN_INTERVAL_MS 60000 /* minimum interval between full scans, in ms */
 
-/* A target for measuring the replication lag. Once the replica reaches `version`, it has every change that
- * was made up to the time `covers_until_ms` (mirror_now_ms()). A zeroed struct means that there is no
- * target. */
-struct lag_target {
-        uint64_t version;
-        int64_t covers_until_ms;
-        /* when the replica sent its request; `version` includes every change that the primary had announced
-         * by then */
-        int64_t requested_ms;
+/* Measures a lag without comparing the clocks of two machines. Once the replica has reached the `version` of a
+ * reply, it has the changes up to the time `ms` (mirror_now_ms()). Several replies may arrive during one disk
+ * flush, so the oldest and the newest one that the replica has not reached are kept. Version 0 means none. */
+struct lag_targets {
+        struct lag_target {
+                uint64_t version;
+                int64_t ms;
+        } oldest, newest;
+};
+
+/* The progress through the queued changes. The amounts are bytes, with a fixed addition for each entry. */
+struct copy_progress {
+        int64_t began_ms, reported_ms;
+        uint64_t done;   /* applied by earlier batches since `began_ms` */
+        uint64_t queued; /* in the queue when this batch began */
+        /* `staged` has arrived but is not applied yet; it was last reset at this value of applier.applied */
+        uint64_t staged, applied;
 };
 
 struct mirror_replica {
@@ -40,19 +47,18 @@ struct mirror_replica {
         int64_t comparison_ms;
         unsigned rename_count; /* number of renames received; old renames are pruned periodically */
         bool supports_chunks;  /* the primary supports PROTO_GET_CHUNK_LIST */
-        int64_t caught_up_ms;  /* the replica has every change made up to this time (mirror_now_ms()) */
+        int64_t caught_up_ms;  /* the replica has every change made up to this time, except new large files */
         int64_t received_ms;   /* the replica has every change that the primary could send at this time */
         char read_error[TREE_ERROR_SIZE]; /* the read error of the last periodic scan, or "" */
         /* the replication position that is stored in the manifest on disk */
         struct version_stamp durable_position;
+        uint64_t durable_passed_version;
         /* why the primary has not announced its latest changes; may be "" */
         char unpublished_reason[PROTO_REASON_SIZE];
-        bool primary_skips_mount; /* the primary has a mount point in the directory that is not excluded */
-        /* the oldest and the newest version announced by the primary that the replica has not reached yet;
-         * used to measure the lag */
-        struct lag_target oldest_target, newest_target;
+        struct lag_targets caught_up_targets, received_targets;
+        struct copy_progress progress;
+        uint64_t slice_end; /* the offset at which the last slice ended */
         struct inline_cache *inline_cache;
-        struct prefetch prefetch;
         struct id_map id_map;
         struct item root; /* wanted attributes of the root directory; ITEM_DELETED until received */
         bool root_is_new;
@@ -108,6 +114,12 @@ int replica_receive_message(struct mirror_replica *f, uint8_t *ret_tag, struct r
 /* Writes the data of one reply to `fd`. If `error` is set, the data is discarded instead. Returns the same
  * values as content_source.receive. */
 int replica_receive_file(struct mirror_replica *f, const struct queued_change *w, int fd, int error);
+/* Implements content_source.fetch_slice. */
+int replica_fetch_slice(void *user, const struct queued_change *w, int fd, uint64_t offset, uint32_t ms,
+                        uint64_t *ret_end);
+/* Call these two functions before and after a batch is applied. In between, the status shows its progress. */
+void replica_progress_begin(struct mirror_replica *f);
+void replica_progress_end(struct mirror_replica *f);
 /* Builds a new version of a large file from the older file `from`, fetching only the differences. Implements
  * content_source.fetch_delta (delta.c). */
 int replica_fetch_delta(void *user, const struct queued_change *w, int from, uint64_t size, int fd,

@@ -293,49 +293,19 @@ static enum content_result report_read_error(struct scan *l, const char *dir, co
         return CONTENT_ERROR;
 }
 
-static bool set_found_flag(void *user, const struct content_record *c)
+/* Reads a large file, which is postponed or hashed in slices if it is new (primary/upload.h). */
+static enum content_result read_large_file(struct scan *l, int fd, const char *dir, const char *name,
+                                           uint64_t seen, struct item *i, int64_t *ret_ctime)
 {
-        *(bool *)user = true;
-        return false;
-}
-
-/* Returns the file's size if it is a large new file, which should be replicated only once its writer has
- * finished. Returns 0 if the file is small, or has at most doubled in size since it was last replicated, like
- * a log. Also returns 0 if waiting would hold up other work. That is the case if the replicas are waiting for
- * this scan (mirror rule M8), or if another file has vanished and may have been renamed to this one (rule
- * M6). */
-static uint64_t large_new_file_size(struct scan *l, int fd, const char *dir, const char *name)
-{
-        bool awaited = l->has_waiters;
+        enum content_result r;
         struct stat st;
-        struct manifest_row r;
-        uint64_t published_size = 0;
 
-        if (fstat(fd, &st) == -1 || st.st_size < LARGE_FILE_BYTES)
-                return 0;
-        manifest_content_for_each(l->manifest, CONTENT_VANISHED, set_found_flag, &awaited);
-        if (awaited)
-                return 0;
-        if (manifest_get(l->manifest, dir, name, &r)) {
-                published_size = r.item.size;
-                manifest_row_destroy(&r);
-        }
-        uint64_t size = (uint64_t)st.st_size;
-        return published_size <= size && published_size >= size / 2 ? 0 : size;
-}
-
-/* Returns true if a large new file is still being written, so that its partial content should not be
- * replicated yet. A primary lets the replicas fetch the beginning of such a file in advance. */
-static bool is_partially_written(struct scan *l, int fd, const char *dir, const char *name, int64_t now)
-{
-        uint64_t size = large_new_file_size(l, fd, dir, name);
-
-        if (size < LARGE_FILE_BYTES || !content_has_writer(fd) ||
-            busy_files_record_deferral(l->busy_files, dir, name, now, size))
-                return false;
-        if (l->timeline)
-                upload_track_file(dir, name, size);
-        return true;
+        if (!l->timeline || tree_stat(l->tree, fd, "", &st) == -1 || st.st_ino != seen ||
+            !upload_read_file(l, fd, dir, name, &st, &r, i->hash))
+                return read_stable_file(l, fd, seen, i, ret_ctime);
+        fill_item_from_stat(&st, i);
+        *ret_ctime = item_timespec_ns(&st.st_ctim);
+        return r;
 }
 
 enum content_result content_read_without_snapshot(struct scan *l, int file, const char *dir, const char *name,
@@ -345,18 +315,15 @@ enum content_result content_read_without_snapshot(struct scan *l, int file, cons
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         bool is_small = size >= 0 && size < LARGE_FILE_BYTES;
         bool grown = !is_small && read_appended_file(l, file, dir, name, seen, ret_item, ret_ctime);
-        enum content_result r = grown ? CONTENT_OK
-                                : !is_small && is_partially_written(l, file, dir, name, now)
-                                        ? CONTENT_STILL_BEING_WRITTEN
-                                        : read_stable_file(l, file, seen, ret_item, ret_ctime);
+        enum content_result r = grown       ? CONTENT_OK
+                                : !is_small ? read_large_file(l, file, dir, name, seen, ret_item, ret_ctime)
+                                            : read_stable_file(l, file, seen, ret_item, ret_ctime);
         int64_t took = clock_now_ns(CLOCK_MONOTONIC) - now;
         if (r == CONTENT_OK && *ret_ctime == 0 && (grown || took > SLOW_READ_NS))
                 busy_files_start_cooldown(l->busy_files, dir, name, now + took, took);
         else if (r == CONTENT_OK)
                 busy_files_remove(l->busy_files, dir, name);
-        else if (r == CONTENT_DEFERRED &&
-                 busy_files_record_deferral(l->busy_files, dir, name, now,
-                                            large_new_file_size(l, file, dir, name)) &&
+        else if (r == CONTENT_DEFERRED && busy_files_record_deferral(l->busy_files, dir, name, now, 0) &&
                  !(l->stop && atomic_load(l->stop)))
                 r = read_busy_file(l, file, dir, name, ret_item, ret_ctime);
         return r;

@@ -7,8 +7,9 @@
 enum content_result {
         CONTENT_OK,
         CONTENT_DEFERRED, /* the file changed a moment ago or during the read */
-        /* a large new file that is still being written; it does not count toward the replication lag yet */
+        /* a database that is still being written; it does not count toward the replication lag yet */
         CONTENT_STILL_BEING_WRITTEN,
+        CONTENT_UPLOAD, /* see primary/upload.h */
         CONTENT_GONE,
         CONTENT_ACTIVE_VM_IMAGE, /* the disk image of a running virtual machine */
         CONTENT_ERROR            /* the error message is in scan->error_text */

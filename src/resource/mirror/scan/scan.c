@@ -8,6 +8,7 @@
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/fs/tree.h"
 #include "resource/mirror/integrity/damage_filter.h"
+#include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"
 #include "resource/mirror/scan/hard_links.h"
@@ -354,11 +355,10 @@ static void report_stat_error(struct scan *l, const char *dir, const char *name)
         l->errors++;
 }
 
-/* Records that this scan leaves a change of the file for later, so that the change counts as replication lag
- * (mirror rule M20). */
+/* Records that this scan leaves a change of the file for later (mirror rule M20). */
 static void defer_change(struct scan *l, const char *dir, const char *name, enum pending_type kind)
 {
-        if (l->timeline && !pending_add(&l->pending, dir, name, kind, l->changes_since_ms))
+        if (l->timeline && !busy_files_set_pending(l->busy_files, dir, name, kind, l->changes_since_ms))
                 l->rescan_paths.needs_full_scan = true;
         if (l->timeline)
                 backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_PENDING,
@@ -467,9 +467,10 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 l->deferred++;
                 path_set_add_name(&l->rescan_paths, dir, name);
                 return false;
+        case CONTENT_UPLOAD: defer_change(l, dir, name, PENDING_UPLOAD); __attribute__((fallthrough));
         case CONTENT_GONE: path_set_add_name(&l->rescan_paths, dir, name); return false;
         }
-        pending_remove(&l->pending, dir, name);
+        (void)busy_files_set_pending(l->busy_files, dir, name, PENDING_NONE, 0);
         snapshot_drop_if_stale(l, dir, name, &is);
         if (is.type != ITEM_SKIPPED)
                 clear_skipped_report(l, dir, name);
@@ -683,6 +684,7 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
                         free(dir);
                 } while (left.count > 0 && clock_now_ns(CLOCK_MONOTONIC) < until);
                 queue_remaining_hard_links(l);
+                upload_save_list(l);
                 whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.needs_full_scan &&
                         (!between || between(user));
         }

@@ -11,7 +11,6 @@
 #include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/scan/mounts.h"
 #include "resource/mirror/scan/path_set.h"
-#include "resource/mirror/scan/pending.h"
 
 #include <stdatomic.h>
 
@@ -45,10 +44,7 @@ struct scan {
         bool attributes_reviewed;
         struct busy_files *busy_files;
         struct snapshot_table *snapshots; /* NULL on a replica */
-        /* on the primary: the files in `rescan_paths` and `busy_paths` that have changes not yet recorded in
-         * the manifest */
-        struct pending_files pending;
-        int64_t changes_since_ms; /* the changes that this scan finds were made after this time */
+        int64_t changes_since_ms;         /* the changes that this scan finds were made after this time */
         /* if all files in a database directory are at most this many ns old, it counts as just created
          * (new_database.h) */
         int64_t new_database_age_ns;

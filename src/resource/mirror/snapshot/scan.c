@@ -122,8 +122,9 @@ static void publish_snapshot(struct read_context *r, struct snapshot_file *f, st
 {
         struct scan *l = r->scan;
 
-        s->since_ms = l->has_waiters ? mirror_now_ms()
-                                     : pending_get_change_time(&l->pending, r->path, l->changes_since_ms);
+        s->since_ms = l->has_waiters
+                              ? mirror_now_ms()
+                              : busy_files_get_change_time(l->busy_files, r->path, l->changes_since_ms);
         f->source = make_snapshot_source(state);
         f->stable = ms_since_last_change(state) > WRITE_SETTLE_MS;
         snapshots_set_current(l->snapshots, f, s);

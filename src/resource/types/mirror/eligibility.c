@@ -325,7 +325,8 @@ void mirror_update_eligibility(struct mirror_resource *m)
                 resource_report(&m->r, RESOURCE_EV_ELIGIBLE, "%s", "is eligible to become the primary");
                 return;
         }
-        text_copy(m->text, sizeof(m->text), why);
+        text_format(m->text, sizeof(m->text), "%s%s%s", why, m->status.progress[0] ? "; " : "",
+                    m->status.progress);
         if (strcmp(m->ineligible_reason, why) != 0) {
                 text_copy(m->ineligible_reason, sizeof(m->ineligible_reason), why);
                 /* The reason for being ineligible has changed. Clear the flag, because resource_report()

@@ -167,7 +167,8 @@ bool mirror_is_receiver_connected(const struct mirror_status *s, const char *rec
 }
 
 /* Describes the lag of a replica in `text`, and returns the length. */
-static size_t format_lag(char *text, size_t size, uint64_t unfinished, int64_t behind_ms)
+static size_t format_lag(char *text, size_t size, uint64_t unfinished, int64_t behind_ms,
+                         const char *progress)
 {
         char age[DURATION_TEXT_SIZE];
         size_t n = 0;
@@ -180,6 +181,8 @@ static size_t format_lag(char *text, size_t size, uint64_t unfinished, int64_t b
         if (behind_ms >= 0)
                 n += text_format(text + n, size - n, "was last up to date %s ago",
                                  duration_format(span_ms(behind_ms), age));
+        if (progress[0])
+                n += text_format(text + n, size - n, " (%s)", progress);
         return n;
 }
 
@@ -190,12 +193,15 @@ static void update_status_text(struct mirror_resource *m)
 
         if (s->role == MIRROR_ROLE_REPLICA && s->unfinished > 0) {
                 n += text_format(m->text + n, sizeof(m->text) - n, "%s", n ? "; " : "");
-                n += format_lag(m->text + n, sizeof(m->text) - n, s->unfinished, s->behind_ms);
+                n += format_lag(m->text + n, sizeof(m->text) - n, s->unfinished, s->behind_ms, s->progress);
+                if (s->large_files[0])
+                        n += text_format(m->text + n, sizeof(m->text) - n, "; a failover now would lack %s",
+                                         s->large_files);
         }
         for (size_t i = 0; i < s->replica_count; i++) {
                 const struct mirror_replica_status *r = &s->replicas[i];
                 n += text_format(m->text + n, sizeof(m->text) - n, "%s%s ", n ? "; " : "", r->node);
-                n += format_lag(m->text + n, sizeof(m->text) - n, r->unfinished, r->behind_ms);
+                n += format_lag(m->text + n, sizeof(m->text) - n, r->unfinished, r->behind_ms, r->progress);
         }
         for (char **name = m->r.config.mirror.receivers; name && *name && s->role == MIRROR_ROLE_PRIMARY;
              name++)
@@ -224,11 +230,13 @@ static void approve_or_refuse_promotion(struct mirror_resource *m)
         m->timeline_floor = m->decision.timeline_floor;
         m->alone = m->decision.verdict.alone;
         send_desired_state(m);
+        const char *large = m->status.large_files;
         if (m->status.mark == MIRROR_TREE_REPLICATED && m->status.unfinished > 0)
                 resource_report(
                         &m->r, RESOURCE_EV_INFO,
-                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary. When the previous primary is back, run 'haven files' on it to find the newer versions",
-                        (unsigned long long)m->status.unfinished, m->status.unfinished > 1 ? "s" : "");
+                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary%s%s. When the previous primary is back, run 'haven files' on it to find the newer versions",
+                        (unsigned long long)m->status.unfinished, m->status.unfinished > 1 ? "s" : "",
+                        large[0] ? "; still in transfer: " : "", large);
 }
 
 static void handle_status_report(struct mirror_resource *m, const struct mirror_status *status)

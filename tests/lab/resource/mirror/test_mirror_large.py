@@ -1,6 +1,8 @@
-"""Large files arrive intact, also while they are being written and between releases."""
+"""Large files arrive intact, also while they are being written and between releases. They delay no other file."""
 import os
 import random
+import re
+import time
 
 import pytest
 
@@ -52,3 +54,68 @@ def test_large_files_during_a_rolling_upgrade(cluster):
             write_mixture(f)
         assert primary in s.wait_alike(primary)
         overwrite_parts(s, primary, primary)
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_uploads_and_switchovers_beside_the_previous_release(cluster):
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")})
+    for number, (primary, replica) in enumerate([("alpha", "beta"), ("beta", "alpha"), ("alpha", "beta")]):
+        if number:
+            s.c.move_when_fit("site", primary)
+        with open(s.c.machine(primary).path("%s/film%d" % (WWW, number)), "wb") as f:
+            write_mixture(f)
+            write_and_await(s, "order%d" % number, primary, replica)
+        s.wait_identical(primary)
+        assert not s.quarantined(replica)
+
+
+def write_and_await(s, name, primary="alpha", replica="beta"):
+    s.sh(primary, "echo paid >" + name)
+    wait_for(lambda: os.path.exists(s.c.machine(replica).path(WWW + "/" + name)), PATIENCE, lambda: name + " arrives\n" + s.texts())
+
+
+def test_a_failover_during_an_upload_lacks_only_that_file(cluster):
+    s = Site(cluster, settings="rate = 200K")
+    s.wait_replicated("alpha", time.monotonic())
+    s.sh("alpha", "head -c 60M /dev/urandom >../film; sync ../film; mv ../film film.mp4")
+    s.wait_text("beta", "a failover now would lack film.mp4")
+    wait_for(lambda: (s.lag("alpha") or 0) > 8, PATIENCE, "the transfer has outlasted the setting loss")
+    for number in range(5):
+        write_and_await(s, "order%d" % number)
+    files = s.files("alpha")
+    film = files.pop("film.mp4")
+    s.c.power_cut("alpha")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert s.files("beta") == files
+    assert re.search("becomes the primary without the latest changes to .*film.mp4", s.c["beta"].log())
+    s.c.power_on("alpha")
+    assert s.wait_alike("beta") == files
+    assert film in s.quarantined("alpha").values()
+
+
+def test_a_link_does_not_pass_a_large_file_of_its_release(cluster):
+    s = Site(cluster, settings="rate = 100K  loss = 10m")
+    s.sh("alpha", "mkdir 1; echo old >1/app; ln -s 1 current")
+    s.wait_identical("alpha")
+    s.sh("alpha", "mkdir 2; head -c 40M /dev/urandom >../app; mv ../app 2; ln -s 2 next; mv -T next current; rm -r 1")
+    s.wait_text("beta", "% copied")
+    write_and_await(s, "order")
+    assert s.sh("beta", "cat current/app") == "old\n"
+    s.c.reconfigure(s.c.text.replace("rate = 100K", ""))
+    s.wait_identical("alpha")
+
+
+def test_the_first_copy_shows_its_progress_and_the_remaining_time(cluster):
+    fill = "if [ $(hostname) = alpha ]; then for i in $(seq 100); do head -c 100K /dev/urandom >%s/$i; done; fi" % WWW
+    s = Site(cluster, settings="rate = 100K", prepare="mkdir %s; %s" % (WWW, fill))
+
+    def percent(node):
+        found = re.search(r"(\d+)% copied, about \d.* left", s.text(node))
+        return int(found[1]) if found else 0
+
+    wait_for(lambda: percent("alpha") and percent("beta"), PATIENCE, s.texts)
+    first = percent("alpha")
+    wait_for(lambda: percent("alpha") > first, PATIENCE, s.texts)
+    s.c.reconfigure(s.c.text.replace("rate = 100K", ""))
+    s.wait_alike("alpha")
+    wait_for(lambda: "copied" not in s.texts(), PATIENCE, s.texts)

@@ -43,7 +43,7 @@ static void a_busy_file_is_unpublished_until_it_is_read(void **state)
         play_look(&p);
         assert_false(is_level_since(1, moment));
         assert_true(p.node[1].follow.received_ms >= moment);
-        assert_string_equal(pending_oldest(&l->scan.pending)->path, "a/x");
+        assert_string_equal(busy_files_oldest_pending(l->scan.busy_files)->path, "a/x");
         busy_files_end_cooldowns(l->mirror->busy_files);
         play_look(&p);
         assert_true(primary_oldest_unpublished_time(l) >= moment);
@@ -59,7 +59,7 @@ static void a_busy_file_that_is_removed_is_no_lag(void **state)
         sh(0, "rm -r a");
         l->next_busy_scan_ms = 0;
         play_look(&p);
-        assert_null(pending_oldest(&l->scan.pending));
+        assert_null(busy_files_oldest_pending(l->scan.busy_files));
 }
 
 /* Leaves descriptors for a directory, but not for a file in it. */

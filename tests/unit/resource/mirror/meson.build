@@ -7,7 +7,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
   scene = declare_dependency(link_with: static_library('test-mirror-scene', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
                              dependencies: [mirror, cmocka])
   foreach name : ['cost', 'scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'snapshot', 'lag', 'exclude', 'attributes',
-                  'prefetch', 'untrusted', 'kept']
+                  'transfer', 'untrusted', 'kept']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120)
   endforeach
   test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', dependencies: scene,
@@ -21,5 +21,6 @@ if sqlite.found() and zstd.found() and xxhash.found()
   test('mirror-random', mirror_random, timeout: 120)
   test('mirror-random-writers', mirror_random, args: ['1', '4', '70', 'writers'], timeout: 120)
   test('mirror-random-damage', mirror_random, args: ['1', '4', '70', 'damage'], timeout: 120)
+  test('mirror-random-slices', mirror_random, args: ['1', '4', '70', 'slices'], timeout: 120)
   test('mirror-removal-patterns', find_program('removals.py'), args: '--check')
 endif

@@ -69,9 +69,9 @@ static void turn_off(struct node *n)
                 mirror_server_stop(n->m.server, "is off");
         if (n->follows)
                 replica_disconnect_primary(&n->follow);
+        primary_finish_flush(&n->lead, true);
         path_set_clear(&n->lead.scan.rescan_paths);
         path_set_clear(&n->lead.scan.busy_paths);
-        pending_clear(&n->lead.scan.pending);
         path_set_clear(&n->follow.scan.rescan_paths);
         path_set_clear(&n->follow.scan.busy_paths);
         n->leads = n->follows = false;
@@ -264,6 +264,18 @@ static void look_at_own(struct node *n)
         }
 }
 
+uint64_t play_slice_bytes;
+
+static int fetch_fixed_slice(void *user, const struct queued_change *w, int fd, uint64_t offset, uint32_t ms,
+                             uint64_t *ret_end)
+{
+        struct queued_change part = *w;
+
+        if (play_slice_bytes && part.item.size > offset + play_slice_bytes)
+                part.item.size = offset + play_slice_bytes;
+        return replica_fetch_slice(user, &part, fd, offset, UINT32_MAX, ret_end);
+}
+
 bool play_follow(struct play *p, int i)
 {
         struct node *n = &p->node[i];
@@ -276,6 +288,7 @@ bool play_follow(struct play *p, int i)
         if (!n->follows) {
                 replica_role_init(f, &n->m);
                 f->long_poll_ms = 0;
+                f->applier.source.fetch_slice = fetch_fixed_slice;
                 n->follows = true;
         }
         n->m.dirty_paths.needs_full_scan = true; /* nobody tells what was changed here */

@@ -27,6 +27,9 @@ struct play {
         bool watches; /* the owner finds changes by the kernel's events, too; set before play_lead() */
 };
 
+/* The bytes of a large file that a replica fetches per batch, or 0 for all. It replaces the time limit. */
+extern uint64_t play_slice_bytes;
+
 /* Without waiting for clocks, where the file system tells any two changes apart; before play_begin(). */
 void play_fast(void);
 void play_begin(struct play *p);

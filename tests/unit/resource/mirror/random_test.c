@@ -3,13 +3,14 @@
  * has had it. Afterwards all trees are equal, and whatever was written and not removed by somebody who had it is in the tree
  * or kept aside.
  *
- *     test-mirror-random [SEED [RUNS [STEPS [machines|writers|damage]]]]
+ *     test-mirror-random [SEED [RUNS [STEPS [machines|writers|damage|slices]]]]
  *
  * It tells each step where there is one run of a given length, or one seed alone.
  * In memory, and without waiting for clocks: a run takes a fraction of a second. With odd seeds the owner goes by what
  * the kernel tells of changes, with even ones it looks at everything. With `machines` any file is the disk of a virtual machine now
  * and then. With `writers` one file is rewritten in place before each scan and each transfer. With `damage` bytes are flipped on any
- * node, and the file is then repaired or written to. rsync compares the trees, too. Subvolumes and excluded paths are covered by
+ * node, and the file is then repaired or written to. With `slices` many files are large, and take several batches.
+ * rsync compares the trees, too. Subvolumes and excluded paths are covered by
  * tests/lab/resource/mirror/test_mirror_storm.py.
  */
 #include "play.h"
@@ -217,7 +218,7 @@ static void write_content(const char *path, int flags)
         size_t n = text_format(line, sizeof(line), "content %u\n", contents);
         if (write(fd, line, n) == (ssize_t)n)
                 contents++;
-        if (pick(12) ==
+        if (pick(play_slice_bytes ? 2 : 12) ==
             0) { /* one with a hole, longer than a frame, or large enough to travel as its differences */
                 off_t end = lseek(fd, 0, SEEK_END) + 300000 + (off_t)pick(1500000);
                 if (pwrite(fd, "\nend\n", 5, end) != 5)
@@ -644,7 +645,8 @@ int main(int argc, char **argv)
         steps = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 10) : STEPS;
         writers = argc > 4 && strcmp(argv[4], "writers") == 0;
         flips = argc > 4 && strcmp(argv[4], "damage") == 0;
-        machines = argc > 4 && !writers && !flips;
+        play_slice_bytes = argc > 4 && strcmp(argv[4], "slices") == 0 ? 500000 : 0;
+        machines = argc > 4 && !writers && !flips && !play_slice_bytes;
 
         if (geteuid() != 0) {
                 fprintf(stderr, "only root may give files to others\n");

@@ -161,11 +161,11 @@ static void a_commit_in_the_wal_counts_as_lag_until_it_is_published(void **state
         busy_files_start_cooldown(primary()->busy_files, "a", "shop.db", instant_now().us * 1000,
                                   3600000000000);
         play_look(&p);
-        assert_null(pending_oldest(&primary()->pending));
+        assert_null(busy_files_oldest_pending(primary()->busy_files));
         app_run("UPDATE t SET n = 2\n");
         path_set_add_name(&p.node[0].m.dirty_paths, "a", "shop.db-wal");
         primary_scan_and_publish(&p.node[0].lead);
-        assert_string_equal(pending_oldest(&primary()->pending)->path, "a/shop.db");
+        assert_string_equal(busy_files_oldest_pending(primary()->busy_files)->path, "a/shop.db");
 }
 
 static void an_unfinished_transaction_is_not_published(void **state)
@@ -197,7 +197,7 @@ static void a_transaction_without_a_journal_counts_as_lag(void **state)
         app_run(LARGE_TRANSACTION);
         replicate();
         assert_int_equal(sum_on(1), 300);
-        assert_string_equal(pending_oldest(&primary()->pending)->path, "a/shop.db");
+        assert_string_equal(busy_files_oldest_pending(primary()->busy_files)->path, "a/shop.db");
         app_run("COMMIT\n");
         replicate();
         assert_int_equal(sum_on(1), 1200);
