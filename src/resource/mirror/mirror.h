@@ -72,6 +72,7 @@ struct mirror {
         struct trash *trash; /* this and the next two pointers may be NULL */
         struct deletion_tracker *deletions;
         struct change_hook *on_change;
+        bool tree_replaced; /* the tree was last closed because another directory took its place */
         bool fully_scanned; /* the whole tree has been scanned since it was opened */
         _Atomic uint64_t
                 /* the timeline that this node last began as primary; 0 if there is none, or if the node has

@@ -403,11 +403,11 @@ void mirror_reconcile_role(void)
         if (mirror_main.running_role != MIRROR_GOAL_IDLE)
                 return;
         if (m->tree.root != -1 && !there) {
-                bool replaced = tree_is_replaced(&m->tree);
+                m->tree_replaced = tree_is_replaced(&m->tree);
                 close_tree();
                 /* If the disk went away, files that are absent when it returns must count as lost. If an
                  * operator has replaced the directory instead, absent files count as deliberately deleted. */
-                if (!replaced)
+                if (!m->tree_replaced)
                         history_mark_tree_unavailable(m);
                 mirror_main.retry_open_at = 0;
         }

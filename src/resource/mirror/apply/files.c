@@ -115,7 +115,7 @@ static void stage_append(struct apply_round *r, struct round_entry *p)
                 round_record_change_result(r->applier, &p->change, error);
         } else {
                 p->state = STAGE_APPENDED_DATA_REQUESTED;
-                receive_reply(r); /* content_source.receive takes the data from the transfer. */
+                receive_reply(r); /* The transfer takes the place of the reply. */
         }
 }
 

@@ -287,8 +287,15 @@ static int copy_and_append(struct applier *c, const struct queued_change *w, uin
 int in_place_receive_appended_data(struct applier *c, const struct queued_change *w, uint64_t number,
                                    struct in_place_update *u)
 {
-        int spool = create_append_buffer(c, w, number, u),
-            error = c->source.receive(c->source.user, w, spool);
+        int spool = transfer_take_tail(c, w), error = 0;
+
+        if (spool != -1) {
+                u->spool_fd = spool;
+                c->spool_count++;
+        } else {
+                spool = create_append_buffer(c, w, number, u);
+                error = c->source.receive(c->source.user, w, spool);
+        }
 
         if (spool < 0 && error != -ENOTCONN)
                 error = spool;

@@ -1,9 +1,7 @@
 /* Keeps a replica's incomplete large files from one batch to the next. */
 #include "resource/mirror/apply/apply.h"
 
-#include "base/io.h"
 #include "base/text.h"
-#include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/mirror.h"
 
 #include <assert.h>
@@ -188,22 +186,14 @@ int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64
         return t->running_batch ? -EINPROGRESS : error;
 }
 
-int transfer_take_tail(struct applier *c, const struct queued_change *w, int fd)
+int transfer_take_tail(struct applier *c, const struct queued_change *w)
 {
-        static _Thread_local uint8_t bytes[1 << 16];
         struct transfer *t = find_slot(&c->transfers, w->dir, w->name);
-        int error = 0;
 
         if (!t || t->begin == 0 || t->end != w->item.size)
-                return -ENOENT;
-        for (uint64_t at = t->begin; !error && (at = sparse_hole_end(t->fd, at, t->end)) < t->end;) {
-                ssize_t n = pread(t->fd, bytes, sizeof(bytes), (off_t)at);
-                error = n > 0 ? io_pwrite_all(fd, bytes, (size_t)n, at) : -EIO;
-                at += (uint64_t)n;
-        }
-        drop_data(t);
-        t->queued_batch = 0;
-        return error;
+                return -1;
+        t->begin = t->end = t->queued_batch = 0;
+        return t->fd;
 }
 
 /* Turns the complete data into a staging file. If the data comes from several versions and has the wrong hash,

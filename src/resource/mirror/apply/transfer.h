@@ -52,9 +52,9 @@ bool transfer_has_begun(struct applier *c, const struct queued_change *w);
  * fetched in one piece, or another negative errno. */
 int transfer_stage_file(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Works like transfer_stage_file() for the part of the file from `offset` on. After success,
- * transfer_take_tail() copies that part into `fd`; at other times it returns -ENOENT. */
+ * transfer_take_tail() hands over the descriptor of the data; at other times it returns -1. */
 int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64_t offset);
-int transfer_take_tail(struct applier *c, const struct queued_change *w, int fd);
+int transfer_take_tail(struct applier *c, const struct queued_change *w);
 
 /* Returns true if `w` is a new file whose transfer makes progress. Such a file does not count as lag. */
 bool transfer_is_new_file(struct applier *c, const struct queued_change *w);

@@ -60,6 +60,11 @@ uint64_t change_queue_count_bytes(struct manifest *m)
         return manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_BYTES, ""));
 }
 
+uint64_t change_queue_predict_digest(struct manifest *m, uint64_t digest)
+{
+        return digest ^ manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_DIGEST, ""));
+}
+
 bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, const char *name)
 {
         return manifest_query_number(m, manifest_prepare(m, SQL_QUEUE_HAS_TOMBSTONE, "tt", dir, name));

@@ -50,6 +50,7 @@ static const char temp_schema_sql[] =
 
 #define ENTRY_COLUMNS    "dir, name, " ITEM_COLUMNS ", inode, ctime, line, version, born, first, missing"
 #define QUEUE_COLUMNS    "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
+#define DIGEST           "digest(dir, name, " ITEM_COLUMNS ", line, version)"
 #define REUSABLE_COLUMNS "dir, name, hash, size, shared, deleted"
 
 /* Decides what happens when a hash is already in a content list. CONTENT_VANISHED (0) and
@@ -98,11 +99,15 @@ static const char *const statement_sql[SQL_STATEMENT_COUNT] = {
                 "instr(extra, CAST('system.posix_acl' AS BLOB)) THEN extra ELSE x'' END FROM entry WHERE kind IN (1, 2, 3)",
         [SQL_ROW_CARRY_OVER_SKIPPED] = "UPDATE entry SET line = ? WHERE line = ? AND version = ?",
         [SQL_ROW_INVALIDATE] = "UPDATE entry SET ctime = 0 WHERE line = ? AND version > ?",
+        [SQL_ROW_RESTAMP] =
+                "UPDATE entry SET line = ?1, version = ?2, born = ?2, first = ?2 WHERE kind <> 0 AND "
+                "(line = ?3 AND version > ?4 OR line > ?3 AND line < ?5)",
+        [SQL_ROW_DIGEST] = "SELECT " DIGEST " FROM entry WHERE kind <> 0",
         [SQL_TOMBSTONE_CUTOFF] =
                 "SELECT version FROM entry WHERE line = ? AND kind = 0 ORDER BY version DESC LIMIT 1 "
                 "OFFSET ?",
         [SQL_TOMBSTONE_PRUNE] = "DELETE FROM entry WHERE line = ? AND kind = 0 AND version <= ?",
-        [SQL_TOMBSTONE_DELETE_OLD] = "DELETE FROM entry WHERE kind = 0 AND line <> ?",
+        [SQL_TOMBSTONE_DELETE_OLD] = "DELETE FROM entry WHERE kind = 0 AND line NOT IN (?, ?)",
         [SQL_CONTENT_ADD] = "INSERT INTO content VALUES(?, ?, ?, ?) " CONTENT_UPSERT_CLAUSE,
         [SQL_CONTENT_ADD_OLD_NAMES] =
                 "WITH RECURSIVE known(name) AS (VALUES(?) UNION SELECT hash FROM content WHERE list = 3 AND "
@@ -158,6 +163,11 @@ static const char *const statement_sql[SQL_STATEMENT_COUNT] = {
                 "wanted.dir = entry.dir AND wanted.name = entry.name)",
         [SQL_QUEUE_COUNT] = "SELECT count(*) FROM wanted",
         [SQL_QUEUE_BYTES] = "SELECT total(size) FROM wanted",
+        [SQL_QUEUE_DIGEST] =
+                "SELECT " DIGEST " FROM (SELECT dir, name, " ITEM_COLUMNS
+                ", line, version FROM wanted UNION ALL "
+                "SELECT dir, name, " ITEM_COLUMNS
+                ", line, version FROM entry WHERE (dir, name) IN (SELECT dir, name FROM wanted)) WHERE kind <> 0",
         [SQL_QUEUE_HAS_TOMBSTONE] =
                 "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0 AND born <> 0",
         [SQL_QUEUE_HAS_DELETION] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0",
@@ -352,7 +362,8 @@ static int open_database(struct manifest *m, const char *path, bool write)
 {
         int flags = write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE;
 
-        if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK) {
+        if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK ||
+            manifest_define_digest(m->db) != SQLITE_OK) {
                 record_sqlite_error(m, path);
                 return m->error;
         }

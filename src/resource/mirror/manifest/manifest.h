@@ -133,6 +133,8 @@ void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, con
 /* Returns the number of regular files in the manifest. The rows are counted on each call, which is slow for a
  * large directory. */
 uint64_t manifest_count_files(struct manifest *m);
+/* Returns a digest of the paths, items and stamps of all existing entries (mirror rule M39). */
+uint64_t manifest_compute_digest(struct manifest *m);
 
 /* Assigns the timeline and version `s` to every entry whose own version is not part of the history `l`, such
  * as a local change. */
@@ -143,8 +145,8 @@ void manifest_move_skipped_to_timeline(struct manifest *m, uint64_t from, uint64
 /* Makes the next scan reread the entries of the timeline `after.timeline` whose version is higher than
  * `after.version`. */
 void manifest_invalidate_newer_entries(struct manifest *m, struct version_stamp after);
-/* Removes the rows of deleted entries, except those of the timeline `line`. */
-void manifest_delete_old_tombstones(struct manifest *m, uint64_t line);
+/* Removes the rows of deleted entries, except those of the timelines `line` and `previous`. */
+void manifest_delete_old_tombstones(struct manifest *m, uint64_t line, uint64_t previous);
 /* Removes the oldest rows of deleted entries in the timeline, keeping `keep` of them. Returns the newest
  * version that was removed, or 0. */
 uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned keep);
@@ -276,6 +278,8 @@ void change_queue_remove(struct manifest *m, const char *dir, const char *name);
 void change_queue_add_implied_deletions(struct manifest *m, struct version_stamp s);
 uint64_t change_queue_count(struct manifest *m);
 uint64_t change_queue_count_bytes(struct manifest *m);
+/* Returns the digest that the manifest will have after the queued changes. `digest` is its present one. */
+uint64_t change_queue_predict_digest(struct manifest *m, uint64_t digest);
 /* Returns true if the primary has explicitly sent the deletion of this name. Deletions that
  * change_queue_add_implied_deletions() has added do not count. */
 bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, const char *name);

@@ -37,6 +37,8 @@ enum manifest_statement {
         SQL_ROW_OWNERS,
         SQL_ROW_CARRY_OVER_SKIPPED,
         SQL_ROW_INVALIDATE,
+        SQL_ROW_RESTAMP,
+        SQL_ROW_DIGEST,
         SQL_TOMBSTONE_CUTOFF,
         SQL_TOMBSTONE_PRUNE,
         SQL_TOMBSTONE_DELETE_OLD,
@@ -74,6 +76,7 @@ enum manifest_statement {
         SQL_QUEUE_DELETE_UNLISTED,
         SQL_QUEUE_COUNT,
         SQL_QUEUE_BYTES,
+        SQL_QUEUE_DIGEST,
         SQL_QUEUE_HAS_TOMBSTONE,
         SQL_QUEUE_HAS_DELETION,
         SQL_QUEUE_RESET_STATES,
@@ -105,6 +108,8 @@ uint64_t manifest_query_number(struct manifest *m, sqlite3_stmt *s);
 
 /* Creates the tables that do not exist. Returns 0 or a negative errno. */
 int manifest_create_schema(struct manifest *m);
+/* Defines the SQL aggregate digest(), the exclusive or of one hash per row. Returns an SQLite result code. */
+int manifest_define_digest(sqlite3 *db);
 void manifest_set_damaged(bool is_damaged);
 
 /* Copies a column into a null-terminated string. Returns false if it does not fit into `size` bytes. */

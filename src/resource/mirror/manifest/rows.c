@@ -1,9 +1,11 @@
 /* The manifest's queries for the entries of the tree. */
 #include "resource/mirror/manifest/manifest_internal.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #define COLUMN_AFTER_ITEM (2 + ITEM_COLUMNS_COUNT) /* index of the first column after the item's columns */
 
@@ -214,57 +216,52 @@ void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, con
                 sqlite3_reset(s);
 }
 
-/* A manifest row that is to get a new timeline and version. The rows are collected first and changed
- * afterward, because the table must not be modified during a query. */
-struct restamp_entry {
-        struct restamp_entry *next;
-        char *dir;
-        struct manifest_row row;
-};
-
-struct restamp_list {
-        const struct timelines *history;
-        struct restamp_entry *first;
-        bool failed;
-};
-
-static bool collect_if_not_in_history(void *user, const char *dir, const struct manifest_row *r)
+/* Nodes compare their digests, so the result must not depend on the release or on the byte order. */
+static void add_row_to_digest(sqlite3_context *context, int count, sqlite3_value **column)
 {
-        struct restamp_list *f = user;
+        uint64_t *digest = sqlite3_aggregate_context(context, sizeof(*digest)), hash = 0;
 
-        if (timelines_contain(f->history, r->stamp))
-                return true;
-        struct restamp_entry *p = calloc(1, sizeof(*p));
-        if (p) {
-                p->next = f->first;
-                f->first = p;
-                p->dir = strdup(dir);
-                p->row = *r;
-                p->row.name = strdup(r->name);
-                p->row.item.extra = NULL;
-                p->row.item.extra_size = 0;
-        }
-        f->failed = !p || !p->dir || !p->row.name || item_copy(&r->item, &p->row.item) != 0;
-        return !f->failed;
+        for (int i = 0; i < count; i++)
+                if (sqlite3_value_type(column[i]) == SQLITE_INTEGER) {
+                        uint64_t number = htole64((uint64_t)sqlite3_value_int64(column[i]));
+                        hash = XXH3_64bits_withSeed(&number, sizeof(number), hash);
+                } else {
+                        const void *bytes = sqlite3_value_blob(column[i]);
+                        hash = XXH3_64bits_withSeed(bytes, (size_t)sqlite3_value_bytes(column[i]), hash);
+                }
+        if (digest)
+                *digest ^= hash;
+        else
+                sqlite3_result_error_nomem(context);
 }
 
+static void return_digest(sqlite3_context *context)
+{
+        const int64_t *digest = sqlite3_aggregate_context(context, 0);
+
+        sqlite3_result_int64(context, digest ? *digest : 0);
+}
+
+int manifest_define_digest(sqlite3 *db)
+{
+        return sqlite3_create_function(db, "digest", -1, SQLITE_UTF8, NULL, NULL, add_row_to_digest,
+                                       return_digest);
+}
+
+uint64_t manifest_compute_digest(struct manifest *m)
+{
+        return manifest_query_number(m, manifest_prepare(m, SQL_ROW_DIGEST, ""));
+}
+
+/* Each statement covers the versions between the end of one timeline of the history and the next timeline. */
 void manifest_stamp_unknown_versions(struct manifest *m, const struct timelines *l, struct version_stamp s)
 {
-        struct restamp_list f = {.history = l};
-
-        manifest_for_each_row(m, collect_if_not_in_history, &f);
-        if (f.failed)
-                m->error = m->error ? m->error : -ENOMEM;
-        while (f.first) {
-                struct restamp_entry *p = f.first;
-                f.first = p->next;
-                p->row.stamp = s;
-                p->row.content_version = p->row.name_version = s.version;
-                if (!f.failed)
-                        manifest_put(m, p->dir, &p->row);
-                manifest_row_destroy(&p->row);
-                free(p->dir);
-                free(p);
+        for (size_t i = 0; i <= l->count; i++) {
+                int64_t line = i > 0 ? (int64_t)l->entries[i - 1].timeline : -1;
+                int64_t end = i > 0 ? (int64_t)l->entries[i - 1].version : 0;
+                int64_t next = i < l->count ? (int64_t)l->entries[i].timeline : INT64_MAX;
+                manifest_exec(m, manifest_prepare(m, SQL_ROW_RESTAMP, "iiiii", (int64_t)s.timeline,
+                                                  (int64_t)s.version, line, end, next));
         }
 }
 
@@ -280,9 +277,10 @@ void manifest_invalidate_newer_entries(struct manifest *m, struct version_stamp 
                                           (int64_t)after.version));
 }
 
-void manifest_delete_old_tombstones(struct manifest *m, uint64_t line)
+void manifest_delete_old_tombstones(struct manifest *m, uint64_t line, uint64_t previous)
 {
-        manifest_exec(m, manifest_prepare(m, SQL_TOMBSTONE_DELETE_OLD, "i", (int64_t)line));
+        manifest_exec(m,
+                      manifest_prepare(m, SQL_TOMBSTONE_DELETE_OLD, "ii", (int64_t)line, (int64_t)previous));
 }
 
 uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned keep)

@@ -89,7 +89,8 @@ void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
         writer_put_u8(to, s->supports_chunks);
         writer_put_u64(to, s->continued_timeline);
         encode_name(to, s->exclude);
-        writer_put_u32(to, s->features);
+        if (s->features)
+                writer_put_u32(to, s->features);
         channel_end_message(w);
 }
 
@@ -189,8 +190,14 @@ void proto_send_changes_request(struct channel *w, const struct proto_changes_re
         writer_put_u64(to, a->position);
         writer_put_u32(to, a->inline_budget);
         encode_name(to, a->error);
-        encode_name(to, a->warning);
-        writer_put_u32(to, a->transferring);
+        bool extended = a->transferring || a->resume_from.timeline;
+        if (a->warning[0] || extended)
+                encode_name(to, a->warning);
+        if (extended) {
+                writer_put_u32(to, a->transferring);
+                writer_put_u64(to, a->resume_from.timeline);
+                writer_put_u64(to, a->resume_from.version);
+        }
         channel_end_message(w);
 }
 
@@ -206,6 +213,8 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
         decode_optional_text(r, ret->error);
         decode_optional_text(r, ret->warning);
         ret->transferring = reader_remaining(r) ? reader_get_u32(r) : 0;
+        ret->resume_from.timeline = reader_remaining(r) ? reader_get_u64(r) : 0;
+        ret->resume_from.version = ret->resume_from.timeline ? reader_get_u64(r) : 0;
         r->failed |= ret->after_version > INT64_MAX;
 }
 
@@ -255,6 +264,10 @@ void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t
         writer_put_u32(to, t->unpublished_ms);
         encode_name(to, t->unpublished_reason);
         encode_name(to, t->skipped_mount);
+        if (t->abridged) {
+                writer_put_u8(to, true);
+                writer_put_u64(to, t->digest);
+        }
         channel_end_message(w);
 }
 
@@ -270,6 +283,8 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
                 decode_name(r, ret->unpublished_reason, sizeof(ret->unpublished_reason));
         }
         decode_optional_text(r, ret->skipped_mount);
+        ret->abridged = reader_remaining(r) && reader_get_u8(r) != 0;
+        ret->digest = ret->abridged ? reader_get_u64(r) : 0;
         r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
 

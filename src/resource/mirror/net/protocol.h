@@ -108,6 +108,9 @@ struct proto_changes_request {
         char error[PROTO_REASON_SIZE];   /* why a change could not be applied, or ""; optional */
         char warning[PROTO_REASON_SIZE]; /* a problem of the replica's files, or ""; optional */
         uint32_t transferring; /* how many of the `unfinished` entries are arriving in slices; optional */
+        /* With `full_listing`, the replica's position in an earlier timeline, or {0}; optional. The primary may
+         * then send only the later changes, and a digest in place of the other entries (mirror rule M39). */
+        struct version_stamp resume_from;
 };
 struct proto_changes_end {
         /* All changes up to `version` have been sent. For each file that vanished up to the version
@@ -123,6 +126,8 @@ struct proto_changes_end {
         char unpublished_reason[PROTO_REASON_SIZE];
         /* describes a mount point whose files the primary does not send (mirror rule M21); may be "" */
         char skipped_mount[PROTO_REASON_SIZE];
+        bool abridged;   /* the full listing has only the changes after `resume_from` */
+        uint64_t digest; /* from manifest_compute_digest(); sent only if `abridged` is set */
 };
 struct proto_file_request {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];

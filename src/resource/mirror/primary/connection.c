@@ -37,6 +37,7 @@ struct connection {
         const struct mirror_tree *tree;
         struct manifest *manifest;
         uint64_t timeline;
+        struct timelines history;
         uint8_t seed[HASH_SEED_SIZE];
         /* the last reply told the replica that all renames and deletions up to this version are known */
         uint64_t resolved_version;
@@ -146,7 +147,7 @@ static int perform_handshake(struct connection *c)
         c->tree = s->tree;
         c->timeline = w.timeline = s->timeline;
         w.base_version = s->base_version;
-        w.history = s->history;
+        c->history = w.history = s->history;
         w.continued_timeline = s->continued_timeline;
         memcpy(w.seed, s->seed, sizeof(w.seed));
         memcpy(c->seed, s->seed, sizeof(c->seed));
@@ -299,6 +300,32 @@ static void send_root_attributes(struct connection *c, bool all)
         item_destroy(&copy);
 }
 
+/* Sends the entries and renames of one timeline after the given version, or all of them if `after` is {0}. */
+static void send_entries(struct connection *c, struct version_stamp after)
+{
+        if (after.timeline)
+                manifest_for_each_change(c->manifest, after, send_manifest_entry, c);
+        else
+                manifest_for_each_row(c->manifest, send_manifest_entry, c);
+        if (!c->external)
+                manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
+}
+
+static void send_listing(struct connection *c, struct version_stamp from, struct proto_changes_end *end)
+{
+        end->abridged = timelines_contain(&c->history, from);
+        if (!end->abridged) {
+                send_entries(c, (struct version_stamp){0});
+                return;
+        }
+        send_entries(c, from);
+        for (size_t i = 0; i < c->history.count; i++)
+                if (c->history.entries[i].timeline > from.timeline)
+                        send_entries(c, (struct version_stamp){.timeline = c->history.entries[i].timeline});
+        send_entries(c, (struct version_stamp){.timeline = c->timeline});
+        end->digest = manifest_compute_digest(c->manifest);
+}
+
 static int send_changes(struct connection *c, const struct proto_changes_request *a)
 {
         struct mirror_server *s = c->server;
@@ -337,18 +364,10 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
                 id_map_send_changes(&c->id_map, c->channel, c->manifest);
         if (changes_end.full_listing)
-                manifest_for_each_row(c->manifest, send_manifest_entry, c);
+                send_listing(c, a->resume_from, &changes_end);
         else
-                manifest_for_each_change(
-                        c->manifest,
-                        (struct version_stamp){.timeline = c->timeline, .version = a->after_version},
-                        send_manifest_entry, c);
+                send_entries(c, (struct version_stamp){.timeline = c->timeline, .version = a->after_version});
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_file_record, c->channel);
-        if (!c->external) {
-                struct version_stamp after = {.timeline = changes_end.full_listing ? 0 : c->timeline,
-                                              .version = changes_end.full_listing ? 0 : a->after_version};
-                manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
-        }
         if (c->features & PROTO_FEATURE_PREFETCH)
                 upload_announce(c->channel, c->tree, c->manifest, s->rate == 0 && !c->sent_final_reply);
         int error = manifest_commit(c->manifest);

@@ -2,6 +2,7 @@
  * to the replicas. */
 #include "resource/mirror/primary/primary.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/apply/rename.h"
@@ -45,6 +46,7 @@
  * files */
 #define TOMBSTONES_MAX 100000
 
+#define FIRST_FULL_SCAN_DELAY_MS   1000 /* lets the services start and the replicas connect after a promotion */
 #define SNAPSHOT_SWEEP_INTERVAL_MS 200 /* ms between two checks of the files that change continuously */
 
 /* the first scan cannot tell when a change was made, so the replication lag assumes this age, in ms */
@@ -322,7 +324,9 @@ bool primary_scan_full(struct mirror_primary *l)
         bool scanned = scan_full_tree(&l->scan, on_full_scan_yield, l);
         /* `next_full_scan_ms` is 0 if file events or the results of a scan were lost in the meantime. */
         bool whole = scanned && l->next_full_scan_ms != 0;
-        l->in_full_scan = false;
+        l->in_full_scan = l->scan.after_restart = false;
+        if (whole && !l->scan.lost_before_promotion)
+                l->scan.promoted_ns = 0;
         text_copy(l->read_error, sizeof(l->read_error), l->scan.errors > 0 ? l->scan.error_text : "");
         manifest_begin(m->manifest);
         if (whole && l->scan.errors == 0 && l->scan.deferred == 0)
@@ -371,15 +375,26 @@ static void check_busy_files(struct mirror_primary *l)
         snapshot_free_unneeded(&l->scan);
 }
 
-/* Performs the first scan. No replica is served until the whole tree has been read, without errors and
- * without postponed files (mirror rule M8). */
-static bool run_initial_scan(struct mirror_primary *l)
+/* Takes the place of the first full scan if file events have kept the manifest current (mirror rule M38). */
+static bool scan_changes_since_last_role(struct mirror_primary *l)
+{
+        l->scan.promoted_ns = clock_now_ns(CLOCK_REALTIME_COARSE);
+        l->next_full_scan_ms = mirror_now_ms() + FIRST_FULL_SCAN_DELAY_MS;
+        l->unscanned_ms = NOTHING_UNPUBLISHED;
+        scan_changed_paths_once(l);
+        return l->next_full_scan_ms != 0;
+}
+
+/* Performs the first scan. No replica is served until the manifest describes the whole tree, without errors and
+ * without postponed files (mirror rule M8). `watched` means that only file events remain to be processed. */
+static bool run_initial_scan(struct mirror_primary *l, bool watched)
 {
         struct mirror *m = l->mirror;
 
         l->scan.has_waiters = true;
-        while (!atomic_load(&m->stop)) {
-                bool whole = primary_scan_full(l) && l->scan.errors == 0;
+        for (; !atomic_load(&m->stop); watched = false) {
+                bool whole = ((watched && scan_changes_since_last_role(l)) || primary_scan_full(l)) &&
+                             l->scan.errors == 0;
                 update_status(l);
                 for (int i = 0;
                      whole && i < 1000 && (path_set_has_entries(&l->scan.rescan_paths) || l->scan.deferred) &&
@@ -426,6 +441,16 @@ static void quarantine_held_files(struct mirror_primary *l)
         l->quarantined_count += c.quarantined_count;
 }
 
+/* Carries a content that is out of sight into the new timeline, as if it had vanished at the beginning. */
+static bool renumber_vanished_content(void *manifest, const struct content_record *old)
+{
+        struct content_record c = {.version = 1};
+
+        memcpy(c.hash, old->hash, MIRROR_HASH_SIZE);
+        manifest_content_add(manifest, CONTENT_VANISHED, &c);
+        return true;
+}
+
 int primary_begin_timeline(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -433,12 +458,16 @@ int primary_begin_timeline(struct mirror_primary *l)
 
         if (error < 0)
                 return error;
+        /* A later timeline of this role begins because something is wrong, and so always needs a full scan. */
+        bool quick = error == 0 && !l->scan.timeline && m->file_events && !history_is_manifest_rebuilt(m);
         primary_finish_flush(l, true);
         error = history_begin_timeline(m, mirror_server_newest_timeline(m->server), &l->scan.timeline,
                                        &l->history, &l->continued_timeline);
         quarantine_held_files(l);
 
-        l->scan.after_promotion = !l->continued_timeline;
+        l->scan.after_promotion = !l->continued_timeline || l->scan.lost_before_promotion;
+        l->scan.after_restart = quick && l->continued_timeline && !m->tree_replaced;
+        l->scan.lost_before_promotion = false;
         l->scan.version = 1;
         l->serving = l->unpublished = false;
         l->resolved_version = l->synced_version = l->checkpoint_version = 0;
@@ -450,27 +479,31 @@ int primary_begin_timeline(struct mirror_primary *l)
         mirror_server_announce_seed(m->server, m->seed);
         l->scan.needs_new_timeline = false;
         l->scan.is_initial = true;
-        bool scanned = run_initial_scan(l);
+        bool scanned = l->scan.after_restart || run_initial_scan(l, quick && m->fully_scanned);
         l->scan.is_initial = false;
         if (!scanned)
                 return -ECANCELED;
         manifest_begin(m->manifest);
         history_reset_if_rebuilt(m, &l->history);
         manifest_clear_recovered_content(m->manifest);
-        manifest_delete_old_tombstones(m->manifest, l->scan.timeline);
+        manifest_delete_old_tombstones(m->manifest, l->scan.timeline, l->continued_timeline);
         /* Expire the recorded former names of vanished files only if this node has newly become the primary.
          * After a mere restart of haven-mirror, the names are still needed, because a power failure may yet
          * undo changes from before the restart. */
         if (!l->continued_timeline)
                 manifest_expire_unlinked_names(m->manifest);
-        manifest_content_prune(m->manifest, CONTENT_VANISHED, INT64_MAX);
+        if (l->scan.after_restart)
+                manifest_content_for_each(m->manifest, CONTENT_VANISHED, renumber_vanished_content,
+                                          m->manifest);
+        else
+                manifest_content_prune(m->manifest, CONTENT_VANISHED, INT64_MAX);
         manifest_content_prune(m->manifest, CONTENT_REPLACED_NOT_APPENDED, INT64_MAX);
         manifest_set_number(m->manifest, "version", l->scan.version);
         manifest_set_number(m->manifest, "floor", l->scan.version);
         error = manifest_commit(m->manifest);
         if (error)
                 return error;
-        l->resolved_version = l->scan.version;
+        l->resolved_version = l->scan.after_restart ? 0 : l->scan.version;
         l->serving_since_ms = mirror_now_ms();
         report_unpublished_age(l, false);
         mirror_server_start(m->server, &m->tree, m->epoch, m->seed, l->scan.timeline, l->scan.version,

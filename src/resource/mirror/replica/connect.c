@@ -240,7 +240,7 @@ static int perform_handshake(struct mirror_replica *f)
          * from this replica's position. */
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
         f->received_version = newest.timeline == w.timeline ? newest.version : 0;
-        f->needs_full_listing |= f->received_version == 0 || history_is_manifest_rebuilt(m);
+        f->needs_full_listing |= history_is_manifest_rebuilt(m);
         manifest_begin(m->manifest);
         change_queue_clear(m->manifest);
         id_map_begin(&f->id_map, m->manifest, m->options.owners == MIRROR_OWNERS_NAME);

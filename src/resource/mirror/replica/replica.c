@@ -18,7 +18,7 @@
  * not delayed much, but lets a batch that follows soon share the flush. */
 #define UNFLUSHED_LONG_POLL_MS 50
 #define INLINE_BYTES_MAX       (4 << 20) /* maximum bytes of inline file content in one reply */
-#define RECONNECT_DELAY_MS     300       /* ms between connection attempts */
+#define RECONNECT_DELAY_MS     300       /* maximum ms between connection attempts */
 #define DISK_FULL_RETRY_MS     3000      /* ms before a retry when the disk is full */
 #define ROLE_COMMAND_WAIT_MS   1000      /* ms to wait for haven-core to name a primary */
 /* While any change is unapplied, the replica keeps the files that it has replaced, in case they were only
@@ -56,8 +56,7 @@ static int receive_content(void *user, const struct queued_change *w, int fd)
                 trash_reclaim_space(f->mirror->trash, w->item.size);
         int error = fd < 0 ? -EIO : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
 
-        int taken = transfer_take_tail(&f->applier, w, error ? -1 : fd);
-        return taken == -ENOENT ? replica_receive_file(f, w, fd, error) : error ? error : taken;
+        return replica_receive_file(f, w, fd, error);
 }
 
 /* --- Replicating from the primary --- */
@@ -107,8 +106,9 @@ static void receive_rename(struct mirror_replica *f, struct reader *r)
 }
 
 /* Receives the primary's reply to PROTO_GET_CHANGES, and adds its entries to the queue of changes to
- * apply. */
-static int receive_changes(struct mirror_replica *f, struct proto_changes_end *ret_end)
+ * apply. `resumes` means that the reply may be an abridged listing. Returns -ERESTART if such a listing does not
+ * account for all differences (mirror rule M39). */
+static int receive_changes(struct mirror_replica *f, bool resumes, struct proto_changes_end *ret_end)
 {
         struct manifest *m = f->mirror->manifest;
         struct queued_change w, last = {0};
@@ -119,6 +119,8 @@ static int receive_changes(struct mirror_replica *f, struct proto_changes_end *r
         int error;
 
         manifest_begin(m);
+        uint64_t digest =
+                resumes ? manifest_compute_digest(m) : 0; /* The primary computes its own meanwhile. */
         manifest_content_prune(m, CONTENT_VANISHED, INT64_MAX);
         while ((error = channel_next_message(f->channel, &tag, &r)) == 0 && tag != PROTO_CHANGES_END) {
                 if (tag == PROTO_ENTRY) {
@@ -165,9 +167,11 @@ static int receive_changes(struct mirror_replica *f, struct proto_changes_end *r
         if (!error && r.failed)
                 error = -EBADMSG;
         error = error ? error : replica_check_id_map(f);
+        if (!error && ret_end->abridged && change_queue_predict_digest(m, digest) != ret_end->digest)
+                error = resumes ? -ERESTART : -EBADMSG;
         if (!error && links)
                 symlink_order_after_targets(m, f->mirror->tree.path);
-        if (!error && ret_end->full_listing)
+        if (!error && ret_end->full_listing && !ret_end->abridged)
                 change_queue_add_implied_deletions(m, (struct version_stamp){.timeline = f->applier.timeline,
                                                                              .version = ret_end->version});
         int failed = manifest_commit(m);
@@ -336,13 +340,13 @@ static void discard_held_files(struct mirror_replica *f, const struct proto_chan
                 apply_discard_held_files(c, resolved < limit ? resolved : limit);
 }
 
-int replica_pull_changes(struct mirror_replica *f)
+static int pull_changes_once(struct mirror_replica *f)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
         bool unsynced = apply_has_unsynced_changes(&f->applier);
         struct proto_changes_request ask = {
                 .after_version = f->received_version,
-                .full_listing = f->needs_full_listing,
+                .full_listing = f->needs_full_listing || f->received_version == 0,
                 .long_poll_ms = unsynced && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
                                                                                      : f->long_poll_ms,
                 .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
@@ -360,6 +364,8 @@ int replica_pull_changes(struct mirror_replica *f)
         if (transfer_is_due(&f->applier.transfers))
                 ask.long_poll_ms = 0;
         transfer_begin_batch(&f->applier.transfers, ask.full_listing ? 0 : f->received_version);
+        if (ask.full_listing && !f->needs_full_listing)
+                ask.resume_from = newest;
         describe_problems(f, &ask);
         proto_send_changes_request(f->channel, &ask);
         int error = channel_flush(f->channel);
@@ -368,7 +374,7 @@ int replica_pull_changes(struct mirror_replica *f)
         if (!error && unsynced && !channel_wait_readable(f->channel, 2 * UNFLUSHED_LONG_POLL_MS))
                 error = flush_and_report_position(f);
         small_files_begin(&f->applier.small_files, &f->applier);
-        error = error ? error : receive_changes(f, &changes_end);
+        error = error ? error : receive_changes(f, ask.resume_from.timeline != 0, &changes_end);
         error = error ? error : apply_received_changes(f, &changes_end);
         small_files_end(&f->applier.small_files);
         if (f->inline_cache)
@@ -405,6 +411,16 @@ int replica_pull_changes(struct mirror_replica *f)
         f->mirror->fully_scanned &= !f->applier.needs_rescan;
         f->applier.needs_rescan = false;
         return 0;
+}
+
+int replica_pull_changes(struct mirror_replica *f)
+{
+        int error = pull_changes_once(f);
+
+        if (error != -ERESTART)
+                return error;
+        f->needs_full_listing = true;
+        return pull_changes_once(f);
 }
 
 void replica_role_init(struct mirror_replica *f, struct mirror *m)
@@ -445,6 +461,7 @@ void replica_role_end(struct mirror_replica *f)
 {
         replica_disconnect_primary(f);
         (void)flush_and_report_position(f);
+        f->mirror->fully_scanned &= !f->applier.needs_rescan;
         id_map_end(&f->id_map);
         inner_mounts_destroy(&f->scan.mounts);
         inline_cache_free(f->inline_cache);
@@ -531,9 +548,10 @@ void replica_role_run(struct mirror *m)
         if (atomic_load(&m->stop))
                 return;
         replica_role_init(&f, m);
-        while (!atomic_load(&m->stop)) {
+        /* Retry quickly at first, because a new primary is ready a moment after its replicas. */
+        for (int delay = 10; !atomic_load(&m->stop); delay += delay < RECONNECT_DELAY_MS ? 10 : 0) {
                 report_error(&f, connect_and_replicate(&f));
-                mirror_wait_for_event(m, RECONNECT_DELAY_MS);
+                mirror_wait_for_event(m, delay);
         }
         replica_role_end(&f);
 }

@@ -173,7 +173,7 @@ static void handle_vanished_name(struct scan *l, const char *dir, struct manifes
 {
         if (r->missing)
                 damage_filter_check_deletion(l, dir, r);
-        if ((r->missing && !l->needs_new_timeline) || !l->timeline) {
+        if ((r->missing && !l->needs_new_timeline && !l->after_restart) || !l->timeline) {
                 record_deletion(l, dir, r);
                 return;
         }
@@ -302,6 +302,20 @@ static enum content_result read_entry(struct scan *l, int fd, const char *dir, c
         return r;
 }
 
+/* Returns true if a change must wait, because the primary has begun without a full scan (mirror rule M38). A write
+ * from before the promotion has destroyed a published content, which only a new timeline can declare (M9). */
+static bool must_await_full_scan(struct scan *l, const struct manifest_row *old, const struct stat *st,
+                                 const struct item *is)
+{
+        bool lost = !l->is_initial && item_timespec_ns(&st->st_ctim) < l->promoted_ns && old &&
+                    old->item.type == ITEM_FILE && old->inode == st->st_ino &&
+                    !item_same_content(&old->item, is);
+
+        l->needs_new_timeline |= lost;
+        l->lost_before_promotion |= lost;
+        return lost || (l->after_restart && is->type == ITEM_SYMLINK && !(old && item_equal(&old->item, is)));
+}
+
 /* Works like read_entry(), but also keeps corrupted file content from being replicated (mirror rule M27). */
 static enum content_result read_entry_filtering_damage(struct scan *l, int fd, const char *dir,
                                                        const char *name, const struct manifest_row *old,
@@ -310,10 +324,13 @@ static enum content_result read_entry_filtering_damage(struct scan *l, int fd, c
 {
         enum content_result r = read_entry(l, fd, dir, name, st, ret_item, ret_ctime);
 
-        if (r != CONTENT_OK || ret_item->type != ITEM_FILE)
+        if (r != CONTENT_OK)
                 return r;
-        damage_filter_check_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
-        if (!damage_filter_must_delay_change(l, old, st, ret_item))
+        bool file = ret_item->type == ITEM_FILE;
+        if (file)
+                damage_filter_check_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
+        if (!(file && damage_filter_must_delay_change(l, old, st, ret_item)) &&
+            !must_await_full_scan(l, old, st, ret_item))
                 return r;
         item_destroy(ret_item);
         return CONTENT_DEFERRED;

@@ -32,8 +32,13 @@ struct scan {
         /* a change must not be offered to the replicas until a new timeline begins (see
          * integrity/damage_filter.h) */
         bool needs_new_timeline;
-        bool found_rename;  /* a file was found under a new name (mirror rule M26) */
-        bool defer_renames; /* this scan postpones large renamed files (scan_should_defer_rename()) */
+        /* The next two fields are set until the first full scan ends, if replicas are served before that (mirror
+         * rule M38). After a restart, links and deletions wait, because earlier changes are still unknown. */
+        bool after_restart;
+        int64_t promoted_ns;        /* after a promotion, its time (CLOCK_REALTIME) */
+        bool lost_before_promotion; /* a file was overwritten before that time, without a file event */
+        bool found_rename;          /* a file was found under a new name (mirror rule M26) */
+        bool defer_renames;         /* this scan postpones large renamed files (scan_should_defer_rename()) */
         struct path_set rescan_paths;    /* the paths that the next scan must examine */
         struct path_set unlinked_inodes; /* during a scan: the inodes that have lost one of several names */
         struct path_set busy_paths; /* the continuously written files, which are scanned again in a second */

@@ -2,6 +2,7 @@
 import os
 import random
 import re
+import signal
 import time
 
 import pytest
@@ -119,3 +120,22 @@ def test_the_first_copy_shows_its_progress_and_the_remaining_time(cluster):
     s.c.reconfigure(s.c.text.replace("rate = 100K", ""))
     s.wait_alike("alpha")
     wait_for(lambda: "copied" not in s.texts(), PATIENCE, s.texts)
+
+
+def test_a_switchover_and_a_restart_do_not_send_the_file_list(cluster):
+    s = Site(cluster, settings="loss = 10m  port = 7001")
+    for _ in range(2000):
+        os.mknod(s.c.machine("alpha").path(WWW + "/" + random.randbytes(100).hex()))
+    s.wait_alike("alpha")
+
+    def sent_bytes():
+        """Over the present replication connection. The names alone would take 200,000."""
+        return int(re.search(r"bytes_acked:(\d+)", s.sh("beta", "ss -Htin state established sport = :7001"))[1])
+
+    s.c.move_when_fit("site", "beta")
+    write_and_await(s, "moved", "beta", "alpha")
+    assert sent_bytes() < 100000
+    s.c.machine("beta").kill(s.c.machine("beta").pids("haven-mirror"), signal.SIGKILL)
+    write_and_await(s, "restarted", "beta", "alpha")
+    assert sent_bytes() < 100000
+    s.wait_identical("beta")

@@ -7,7 +7,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
   scene = declare_dependency(link_with: static_library('test-mirror-scene', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
                              dependencies: [mirror, cmocka])
   foreach name : ['cost', 'scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'snapshot', 'lag', 'exclude', 'attributes',
-                  'transfer', 'untrusted', 'kept']
+                  'transfer', 'resume', 'untrusted', 'kept']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120)
   endforeach
   test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', dependencies: scene,

@@ -182,6 +182,8 @@ void play_lead(struct play *p, int i)
         p->epoch += !p->same;
         p->same = false;
         text_format(n->m.epoch, sizeof(n->m.epoch), "1.%d", p->epoch);
+        n->m.fully_scanned &= p->trusts;
+        p->trusts = false;
         primary_role_init(&n->lead, &n->m);
         int error = primary_begin_timeline(&n->lead);
         if (error)

@@ -24,6 +24,7 @@ struct play {
         int owner; /* -1: none */
         int epoch;
         bool same; /* the next play_lead() is under the epoch of the last one: only the process has begun anew */
+        bool trusts;  /* with `watches`: the next owner relies on the scans that it made as a copy (M38) */
         bool watches; /* the owner finds changes by the kernel's events, too; set before play_lead() */
 };
 

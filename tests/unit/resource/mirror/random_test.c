@@ -596,6 +596,10 @@ static bool step(struct play *p, bool tells)
                 int former = p->owner, next = play_furthest(p, former);
                 if (next < 0)
                         return true;
+                if (p->watches && p->node[next].follows) {
+                        p->node[next].m.dirty_paths.needs_full_scan = true; /* in place of file events */
+                        p->trusts = replica_scan_tree(&p->node[next].follow);
+                }
                 play_lead(p, next);
                 for (unsigned i = pick(4); i > 0; i--)
                         change(p, former); /* it does not know yet */

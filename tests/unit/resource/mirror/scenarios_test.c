@@ -310,7 +310,10 @@ static void a_large_new_file_is_waited_for(void **state)
         assert_false(busy_files_record_deferral(b, "a", "film", 1, 1 << 20));
         assert_true(busy_files_record_deferral(b, "a", "log", 1000000000, 0));
         assert_false(busy_files_record_deferral(b, "a", "film", 1000000000, 1 << 30));
-        assert_true(busy_files_record_deferral(b, "a", "film", 11000000000, 1ULL << 40));
+        /* It is waited for as long as it grows quickly, and for ten seconds after that (M37). */
+        assert_false(busy_files_record_deferral(b, "a", "film", 11000000000, 1ULL << 40));
+        assert_true(busy_files_record_deferral(b, "a", "film", 21000000001, 1ULL << 40));
+        assert_true(busy_files_record_deferral(b, "a", "log", 11000000000, 50 << 20));
         busy_files_free(b);
 }
 
