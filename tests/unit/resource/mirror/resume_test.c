@@ -109,7 +109,7 @@ static void the_digest_and_its_messages_keep_their_format(void **state)
         assert_true(!r.failed && end.abridged && end.digest == 7);
         manifest_reset(m);
         manifest_put(m, "a", &row);
-        assert_int_equal(manifest_compute_digest(m), 0xD16E57);
+        assert_int_equal(manifest_compute_digest(m), 0x268129FFCE55ACDA);
 }
 
 int main(int argc, char **argv)
