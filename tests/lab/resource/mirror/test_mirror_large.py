@@ -107,7 +107,8 @@ def test_a_link_does_not_pass_a_large_file_of_its_release(cluster):
 
 
 def test_the_first_copy_shows_its_progress_and_the_remaining_time(cluster):
-    fill = "if [ $(hostname) = alpha ]; then for i in $(seq 100); do head -c 100K /dev/urandom >%s/$i; done; fi" % WWW
+    """The primary reads the replica's reports between two groups of 128 requests."""
+    fill = "if [ $(hostname) = alpha ]; then head -c 20M /dev/urandom | split -b 8K - %s/; fi" % WWW
     s = Site(cluster, settings="rate = 100K", prepare="mkdir %s; %s" % (WWW, fill))
 
     def percent(node):
