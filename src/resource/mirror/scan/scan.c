@@ -307,9 +307,10 @@ static enum content_result read_entry(struct scan *l, int fd, const char *dir, c
 static bool must_await_full_scan(struct scan *l, const struct manifest_row *old, const struct stat *st,
                                  const struct item *is)
 {
-        bool lost = !l->is_initial && item_timespec_ns(&st->st_ctim) < l->promoted_ns && old &&
-                    old->item.type == ITEM_FILE && old->inode == st->st_ino &&
-                    !item_same_content(&old->item, is);
+        /* A commit to the log of an SQLite database shows only in the mtime of the item. */
+        bool lost = !l->is_initial && is->type == ITEM_FILE && is->mtime < l->promoted_ns &&
+                    item_timespec_ns(&st->st_ctim) < l->promoted_ns && old && old->item.type == ITEM_FILE &&
+                    old->inode == st->st_ino && !item_same_content(&old->item, is);
 
         l->needs_new_timeline |= lost;
         l->lost_before_promotion |= lost;

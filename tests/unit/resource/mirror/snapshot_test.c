@@ -217,6 +217,22 @@ static void the_transaction_of_a_crashed_application_is_not_published(void **sta
         assert_nothing_quarantined(0);
 }
 
+static void a_commit_before_the_first_full_scan_is_no_loss(void **state)
+{
+        app_start(0);
+        app_run("PRAGMA journal_mode = WAL\n" FILL);
+        replicate();
+        app_kill();
+        usleep(20000);
+        p.watches = p.trusts = true;
+        play_lead(&p, 1);
+        app_start(1);
+        app_run("UPDATE t SET n = 2\n");
+        replicate();
+        assert_int_equal(sum_on(2), 600);
+        assert_nothing_quarantined(2);
+}
+
 static void a_database_that_is_being_uploaded_is_not_published(void **state)
 {
         char path[300];
@@ -464,6 +480,7 @@ int main(int argc, char **argv)
                 CASE(an_unfinished_transaction_is_not_published),
                 CASE(a_transaction_without_a_journal_counts_as_lag),
                 CASE(the_transaction_of_a_crashed_application_is_not_published),
+                CASE(a_commit_before_the_first_full_scan_is_no_loss),
                 CASE(a_database_that_is_being_uploaded_is_not_published),
                 CASE(a_former_primary_keeps_only_unpublished_commits),
                 CASE(a_log_that_is_in_use_on_a_replica_is_quarantined_with_its_database),
