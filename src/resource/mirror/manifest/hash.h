@@ -24,3 +24,15 @@ bool hash_restore_state(struct hasher *h, const uint8_t hash[static MIRROR_HASH_
 /* Hashes a path in the mirrored directory, so that the path can be stored in the manifest's lists that are
  * keyed by hash, such as CONTENT_MISSING. */
 void hash_path(struct hasher *h, const char *path, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
+
+/* A summary holds all that a segment of a file contributes to the file's hash. With the summaries of all
+ * segments, the hash can be calculated after a change without reading the unchanged segments. */
+#define HASH_SEGMENT_SIZE 1024
+struct hash_summary {
+        uint64_t lane[8];
+};
+/* Updates the summaries of the `count` segments in `bytes`. Returns true if any has changed. */
+bool hash_summarize(const struct hasher *h, const uint8_t *bytes, size_t count, struct hash_summary *summary);
+/* `size` must be a positive multiple of HASH_SEGMENT_SIZE, and `last` is the content of the last segment. */
+void hash_from_summary(const struct hasher *h, const struct hash_summary *summary, uint64_t size,
+                       const uint8_t *last, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

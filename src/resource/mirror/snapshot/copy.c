@@ -38,6 +38,7 @@ struct copy_attempt {
          * aborted as soon as the file changes. */
         bool filled;
         bool differed;
+        int passes; /* number of failed passes */
 };
 
 static bool is_stopped(const struct snapshot_job *job)
@@ -73,17 +74,9 @@ static bool has_free_space(int copy, const struct stat *file)
                        (reserve < FREE_SPACE_RESERVE_MAX ? reserve : FREE_SPACE_RESERVE_MAX);
 }
 
-static bool is_unchanged(int fd, const struct stat *before)
-{
-        struct stat now;
-
-        return fstat(fd, &now) == 0 && item_timespec_ns(&now.st_ctim) == item_timespec_ns(&before->st_ctim) &&
-               now.st_size == before->st_size;
-}
-
 /* Compares the file with its copy, and rewrites the blocks of the copy that differ. If `unchanged` is not
- * NULL, returns -EAGAIN as soon as the file's ctime or size differs from `*unchanged`. */
-static int copy_changed_blocks(struct copy_attempt *a, uint64_t size, const struct stat *unchanged)
+ * NULL, returns -EAGAIN as soon as the database has left that state. */
+static int copy_changed_blocks(struct copy_attempt *a, uint64_t size, const struct sqlitedb *unchanged)
 {
         static _Thread_local uint8_t live[COPY_BLOCK_SIZE], own[COPY_BLOCK_SIZE];
         int fd = a->job->fd;
@@ -105,13 +98,13 @@ static int copy_changed_blocks(struct copy_attempt *a, uint64_t size, const stru
                 at += (uint64_t)n;
                 if (at < size && sparse_is_all_zero(live, (size_t)n))
                         at = sparse_hole_end(a->copy_fd, at, sparse_hole_end(fd, at, size));
-                if (is_stopped(a->job) || (unchanged && !is_unchanged(fd, unchanged)))
+                if (is_stopped(a->job) || (unchanged && !sqlitedb_is_current(unchanged, fd)))
                         return -EAGAIN;
         }
         return 0;
 }
 
-static int copy_once(struct copy_attempt *a, const struct stat *file, bool must_rest)
+static int copy_once(struct copy_attempt *a, const struct stat *file, const struct sqlitedb *unchanged)
 {
         struct stat own;
 
@@ -127,7 +120,7 @@ static int copy_once(struct copy_attempt *a, const struct stat *file, bool must_
         a->differed = own.st_size != file->st_size;
         if (a->differed && ftruncate(a->copy_fd, file->st_size) == -1)
                 return -errno;
-        int error = copy_changed_blocks(a, (uint64_t)file->st_size, must_rest && a->filled ? file : NULL);
+        int error = copy_changed_blocks(a, (uint64_t)file->st_size, a->filled ? unchanged : NULL);
         a->filled |= !error;
         return error;
 }
@@ -142,7 +135,7 @@ static int try_copy_file(struct copy_attempt *a, struct sqlitedb *ret_state)
         *ret_state = (struct sqlitedb){.log_fd = -1};
         if (fstat(a->job->fd, &ret_state->file) == -1)
                 return -errno;
-        int error = copy_once(a, &ret_state->file, false);
+        int error = copy_once(a, &ret_state->file, NULL);
         if (error || a->cloned)
                 return error;
         bool same =
@@ -171,12 +164,12 @@ static int try_copy_database(struct copy_attempt *a, int64_t waited_ms, struct s
         if (!error && (db->committing || (db->log_type == SQLITEDB_JOURNAL && waited_ms < COMMIT_WAIT_MS) ||
                        (!logged && is_recently_changed(&db->file))))
                 error = -EBUSY;
-        if (!error)
-                error = copy_once(a, &db->file, !logged);
-        if (!error && logged)
-                error = sqlitedb_apply_log(db, a->copy_fd);
-        else if (!error && !is_unchanged(job->fd, &db->file))
-                error = -EAGAIN;
+        if (!error && job->pages) {
+                error = page_tracker_copy(job, db, a->passes > 0);
+        } else if (!error) {
+                error = copy_once(a, &db->file, logged ? NULL : db);
+                error = error ? error : sqlitedb_apply_log(db, job->fd, &(struct sqlitedb_copy){.fd = a->copy_fd});
+        }
         sqlitedb_close(ret_state);
         return error;
 }
@@ -185,21 +178,36 @@ static int copy_with_retries(struct copy_attempt *a, struct sqlitedb *ret_state)
 {
         int64_t began = mirror_now_ms(), passed = began;
 
-        for (int passes = 0;;) {
+        for (;;) {
                 int error = a->job->is_sqlite ? try_copy_database(a, mirror_now_ms() - passed, ret_state)
                                               : try_copy_file(a, ret_state);
                 if (error != -EAGAIN && error != -EBUSY)
                         return error;
                 int64_t now = mirror_now_ms();
                 if (error == -EAGAIN) {
-                        passes++;
+                        a->passes++;
                         passed = now;
                 }
                 if (is_stopped(a->job) || now - passed > RETRY_WINDOW_MS ||
-                    (passes >= COPY_PASSES_MIN && now - began > RETRY_WINDOW_MS))
+                    (a->passes >= COPY_PASSES_MIN && now - began > RETRY_WINDOW_MS))
                         return -EAGAIN;
                 usleep(RETRY_SLEEP_US);
         }
+}
+
+/* An empty copy needs no space if the file system has reflinks. */
+static int begin_page_update(struct copy_attempt *a)
+{
+        const struct snapshot_job *job = a->job;
+        bool is_new = !a->filled;
+        struct stat st;
+
+        a->filled = true;
+        if (fstat(job->fd, &st) == -1)
+                return -errno;
+        if (!has_free_space(a->copy_fd, &st) && (!is_new || ioctl(a->copy_fd, FICLONE, job->fd) == -1))
+                return -ENOTSUP;
+        return page_tracker_begin(job->pages, a->copy_fd, is_new, job->current);
 }
 
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state)
@@ -214,10 +222,11 @@ int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct
                 *copy = snapshot_new(a.copy_fd);
         if (!*copy)
                 return -ENOMEM;
-        int error = copy_with_retries(&a, ret_state);
+        int error = job->pages ? begin_page_update(&a) : 0;
+        error = error ? error : copy_with_retries(&a, ret_state);
         (*copy)->updatable = a.filled;
         if (error || fstat(a.copy_fd, &st) == -1)
                 return error ? error : -errno;
         (*copy)->size = (uint64_t)st.st_size;
-        return 0;
+        return job->pages ? page_tracker_finish(job, *copy) : 0;
 }

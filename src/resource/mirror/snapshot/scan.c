@@ -25,6 +25,7 @@ struct read_context {
         const struct snapshot_target *target;
         char path[ITEM_PATH_SIZE];
         bool is_sqlite;
+        bool track_pages;
         struct sqlitedb state; /* the file's state when the read began; holds no open descriptor */
         int error;             /* error from the attempt to take a snapshot, or 0 */
         struct item *item;
@@ -135,7 +136,7 @@ static int copy_and_hash(struct scan *l, const struct snapshot_job *job, struct 
 {
         int error = snapshot_copy(job, copy, ret_state);
 
-        return error ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
+        return error || job->pages ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
 }
 
 /* Takes a snapshot and describes it in `r->item`. To limit the load, scans then skip the file for a cooldown
@@ -158,14 +159,20 @@ static bool take_snapshot(struct read_context *r)
                 r->error = -EMFILE;
                 return false;
         }
+        if (r->track_pages && !f->pages)
+                f->pages = page_tracker_new(&job, l->hash);
+        job.pages = f->pages;
+        job.current = f->current;
         struct snapshot *s = snapshots_take_spare(f);
+        bool is_setup = f->pages && !s; /* The next snapshots will not take as long. */
         f->error = r->error = copy_and_hash(l, &job, &s, &state);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
-        busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, (now - began) / 2);
+        busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, is_setup ? 0 : (now - began) / 2);
         if (r->error == -EAGAIN) {
                 f->spare = s;
         } else if (r->error) {
                 snapshot_release(s);
+                page_tracker_end(&f->pages);
         } else {
                 publish_snapshot(r, f, s, &state);
                 fill_item_from_snapshot(r, s, &state);
@@ -247,14 +254,6 @@ static enum change_pattern classify_change_pattern(struct read_context *r)
         return change;
 }
 
-static bool is_unchanged(const struct read_context *r)
-{
-        struct stat now;
-
-        return fstat(r->target->fd, &now) == 0 &&
-               item_timespec_ns(&now.st_ctim) == item_timespec_ns(&r->state.file.st_ctim);
-}
-
 /* Reads an ordinary file, or an SQLite database that had no journal or WAL to apply when the read began. */
 static enum content_result read_file(struct read_context *r)
 {
@@ -265,7 +264,7 @@ static enum content_result read_file(struct read_context *r)
                 return CONTENT_OK;
         enum content_result result = content_read_without_snapshot(
                 r->scan, t->fd, t->dir, t->name, t->expected_inode, r->state.file.st_size, r->item, r->ctime);
-        bool torn = result == CONTENT_OK && r->is_sqlite && !is_unchanged(r);
+        bool torn = result == CONTENT_OK && r->is_sqlite && !sqlitedb_is_current(&r->state, t->fd);
         if (result == CONTENT_OK && !torn) {
                 record_direct_read(r, change == CHANGE_REPLACED);
                 return result;
@@ -277,17 +276,34 @@ static enum content_result read_file(struct read_context *r)
         return !r->error && take_snapshot(r) ? CONTENT_OK : handle_snapshot_failure(r);
 }
 
+/* Returns true if a large database has just had a commit, so that more can be expected (mirror rule M41). */
+static bool should_track_pages(const struct read_context *r)
+{
+        const struct snapshot_target *t = r->target;
+        struct manifest_row old;
+
+        if (clock_now_ns(CLOCK_REALTIME) - sqlitedb_mtime(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS * 1000000LL ||
+            !page_tracker_is_possible(t->fd, (uint64_t)r->state.file.st_size))
+                return false;
+        if (r->state.log_type != SQLITEDB_NO_LOG)
+                return true;
+        if (!manifest_get(r->scan->manifest, t->dir, t->name, &old))
+                return false;
+        bool written = old.inode == t->expected_inode && old.item.mtime != sqlitedb_mtime(&r->state);
+        manifest_row_destroy(&old);
+        return written;
+}
+
 static enum content_result read_database(struct read_context *r, const struct snapshot_file *f)
 {
         const struct snapshot_target *t = r->target;
         const struct sqlitedb *db = &r->state;
         struct busy_files *busy = r->scan->busy_files;
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
+        bool is_complete = db->log_type == SQLITEDB_NO_LOG && !db->committing;
 
-        if (db->log_type == SQLITEDB_NO_LOG && !db->committing) {
-                if (!sqlitedb_is_truncated(t->fd) || !content_has_writer(t->fd))
-                        return read_file(r);
-                if (!is_unchanged(r))
+        if (is_complete && sqlitedb_is_truncated(t->fd) && content_has_writer(t->fd)) {
+                if (!sqlitedb_is_current(&r->state, t->fd))
                         return CONTENT_DEFERRED; /* A commit has begun in the meantime. */
                 r->error = -ENODATA;
                 return busy_files_record_deferral(busy, t->dir, t->name, now, (uint64_t)db->file.st_size)
@@ -296,6 +312,15 @@ static enum content_result read_database(struct read_context *r, const struct sn
         }
         if (f && f->current && f->stable && !f->read_failed && is_source_unchanged(f, db))
                 return fill_item_from_snapshot(r, f->current, db);
+        r->track_pages = (f && f->pages) || should_track_pages(r);
+        if (r->track_pages && take_snapshot(r))
+                return CONTENT_OK;
+        if (r->error == -EAGAIN)
+                return handle_snapshot_failure(r);
+        r->track_pages = false;
+        r->error = 0;
+        if (is_complete)
+                return read_file(r);
         if (!f && db->log_type != SQLITEDB_WAL && !busy_files_record_deferral(busy, t->dir, t->name, now, 0))
                 return CONTENT_DEFERRED; /* Most commits end soon, and the file can then be sent directly. */
         return take_snapshot(r) ? CONTENT_OK : handle_snapshot_failure(r);
@@ -387,7 +412,9 @@ enum content_result snapshot_read_file_or_copy(struct scan *l, const struct snap
         if (!l->snapshots || !item_path_join(t->dir, t->name, r.path))
                 return content_read_without_snapshot(l, t->fd, t->dir, t->name, t->expected_inode, -1,
                                                      ret_item, ret_ctime);
-        const struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
+        struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
+        if (f && f->pages && !(r.is_sqlite && page_tracker_matches(f->pages, t->dir_fd, t->fd)))
+                page_tracker_end(&f->pages);
         if (f && f->read_failed &&
             busy_files_in_cooldown(l->busy_files, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC)))
                 return CONTENT_DEFERRED;
@@ -462,6 +489,8 @@ static void free_snapshot_if_unneeded(void *user, struct snapshot_file *f)
         char dir[ITEM_PATH_SIZE];
         struct sqlitedb state = {0};
 
+        if (f->pages)
+                page_tracker_read_events(f->pages);
         if (mirror_now_ms() - f->used_ms < SNAPSHOT_IDLE_EXPIRY_MS)
                 return;
         f->used_ms = mirror_now_ms();
@@ -473,6 +502,12 @@ static void free_snapshot_if_unneeded(void *user, struct snapshot_file *f)
         bool gone = error == -ENOENT || error == -ENOTDIR || error == -ELOOP ||
                     (!error && !S_ISREG(state.file.st_mode));
         bool same = !error && f->current && !f->read_failed && is_source_unchanged(f, &state);
+        if (same && f->pages && ms_since_last_change(&state) < PAGE_COMPARISON_INTERVAL_MS)
+                return;
+        if (same && f->pages) { /* The next scan reads all pages. */
+                page_tracker_end(&f->pages);
+                same = f->stable = false;
+        }
         if (same)
                 snapshot_release(snapshots_take_spare(f));
         if (same && state.log_type != SQLITEDB_NO_LOG)

@@ -60,6 +60,7 @@ void snapshot_release(struct snapshot *snapshot)
         if (!snapshot || atomic_fetch_sub(&snapshot->references, 1) > 1)
                 return;
         close(snapshot->fd);
+        free(snapshot->history.changed_in);
         free(snapshot);
 }
 
@@ -132,6 +133,7 @@ void snapshots_remove(struct snapshot_table *s, struct snapshot_file *f)
         pthread_mutex_unlock(&s->lock);
         snapshot_release(f->current);
         snapshot_release(f->spare);
+        page_tracker_end(&f->pages);
         free(f);
 }
 
@@ -156,8 +158,11 @@ struct snapshot *snapshots_take_spare(struct snapshot_file *f)
         struct snapshot *spare = f->spare;
 
         f->spare = NULL;
-        if (spare && spare->updatable && spare->references == 1)
+        if (spare && spare->updatable && spare->references == 1) {
+                free(spare->history.changed_in);
+                spare->history = (struct page_history){0};
                 return spare;
+        }
         snapshot_release(spare);
         return NULL;
 }
@@ -303,6 +308,23 @@ void snapshot_reader_pin_announced(struct snapshot_reader *r, const char *dir, c
         (void)pin_current_snapshot(r, path, hash, &stuck);
 }
 
+static struct snapshot_pin *find_pin(const struct snapshot_reader *r, const char *path)
+{
+        struct snapshot_pin *pin = r->pin[nonzero_path_hash(path) % SNAPSHOT_BUCKETS];
+
+        while (pin && strcmp(pin->path, path) != 0)
+                pin = pin->next;
+        return pin;
+}
+
+const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, const char *dir, const char *name)
+{
+        char path[ITEM_PATH_SIZE];
+        const struct snapshot_pin *pin = item_path_join(dir, name, path) ? find_pin(r, path) : NULL;
+
+        return pin ? pin->snapshot : NULL;
+}
+
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name)
 {
         char path[ITEM_PATH_SIZE];
@@ -311,10 +333,8 @@ int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char 
         if (!item_path_join(dir, name, path))
                 return -ENOENT;
         uint32_t id = nonzero_path_hash(path);
-        struct snapshot_pin *pin = r->pin[id % SNAPSHOT_BUCKETS];
+        struct snapshot_pin *pin = find_pin(r, path);
         r->requested[id % SNAPSHOT_REQUEST_SLOTS] = id;
-        while (pin && strcmp(pin->path, path) != 0)
-                pin = pin->next;
         if (!pin)
                 pin = pin_current_snapshot(r, path, NULL, &stuck);
         if (!pin)

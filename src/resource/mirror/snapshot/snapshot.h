@@ -5,10 +5,12 @@
  * no difference. A snapshot is an unnamed open file in the work area, so it disappears with the process.
  *
  * snapshot.c has the table that the scanning thread shares with the connections, copy.c makes a
- * consistent copy, and scan.c decides which files need one. */
+ * consistent copy, and scan.c decides which files need one. pages.c and commits.c limit the work for a large
+ * SQLite database to its changed pages. */
 #pragma once
 
 #include "resource/mirror/fs/tree.h"
+#include "resource/mirror/manifest/hash.h"
 #include "resource/mirror/snapshot/sqlitedb.h"
 
 #include <stdatomic.h>
@@ -17,6 +19,16 @@
 #define SNAPSHOT_REQUEST_SLOTS 1024
 
 struct snapshot_table;
+
+/* Says in which pages a snapshot differs from its predecessors. The snapshots of a database are numbered from 1
+ * by their generation. */
+#define PAGE_HISTORY_LENGTH 64
+struct page_history {
+        uint32_t generation; /* 0 if the pages are not tracked */
+        uint32_t page_size;
+        uint32_t *changed_in; /* for each page, the generation of its last change */
+        uint8_t hash[PAGE_HISTORY_LENGTH][MIRROR_HASH_SIZE]; /* a ring, indexed by the generation */
+};
 
 struct snapshot {
         int fd;
@@ -27,6 +39,7 @@ struct snapshot {
         uint64_t size;
         /* the oldest change that is new in this snapshot was made after this time (mirror_now_ms()) */
         int64_t since_ms;
+        struct page_history history;
         _Atomic unsigned references;
 };
 
@@ -45,6 +58,7 @@ struct snapshot_file {
         /* the previous snapshot, kept so that the next one only needs to rewrite the changed blocks; may be
          * NULL */
         struct snapshot *spare;
+        struct page_tracker *pages; /* may be NULL */
         struct snapshot_source source;
         /* no write was in progress during the copy, so the snapshot is current as long as `source` is
          * unchanged */
@@ -116,6 +130,8 @@ void snapshot_reader_pin_announced(struct snapshot_reader *r, const char *dir, c
  * sent directly. Returns -ESTALE if nothing should be sent, normally because the file changes too fast and no
  * snapshot could be made. */
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name);
+/* Returns the snapshot from which snapshot_reader_open() has answered, or NULL. */
+const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, const char *dir, const char *name);
 
 /* --- copy.c --- */
 
@@ -124,6 +140,8 @@ struct snapshot_job {
         int dir, fd; /* the file is `name` in `dir`, and open as `fd` */
         const char *name;
         bool is_sqlite;
+        struct page_tracker *pages; /* may be NULL */
+        const struct snapshot *current; /* with `pages`, the last snapshot that it has made */
         const atomic_bool *stop; /* may be NULL */
 };
 
@@ -132,3 +150,45 @@ struct snapshot_job {
  * before the copy, and holds no open descriptor. Returns 0, -EAGAIN if the file changes too often, or another
  * negative errno. */
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state);
+
+/* --- pages.c --- */
+
+/* All pages are compared after this time, in case a write has escaped notice. A database that has been idle for
+ * as long is no longer tracked. */
+#define PAGE_COMPARISON_INTERVAL_MS 1800000
+
+/* Returns true if the database `fd` is worth tracking, and the limits allow it. */
+bool page_tracker_is_possible(int fd, uint64_t size);
+/* Returns NULL on failure. */
+struct page_tracker *page_tracker_new(const struct snapshot_job *job, struct hasher *hasher);
+/* Frees `*tracker`, which may be NULL, and clears it. */
+void page_tracker_end(struct page_tracker **tracker);
+/* Returns true if `fd` in the directory `dir` is still the tracked database. */
+bool page_tracker_matches(const struct page_tracker *t, int dir, int fd);
+/* Must be called regularly, because queued events keep deleted files on the disk. */
+void page_tracker_read_events(struct page_tracker *t);
+/* The steps of snapshot_copy(): make `copy` equal to `current`, attempt to update it to the state `db`, and set
+ * the hash and history of the result. Each returns 0 or a negative errno; -ENOTSUP means that the database
+ * cannot be tracked any longer. Any error except -EAGAIN requires page_tracker_end(). */
+int page_tracker_begin(struct page_tracker *t, int copy, bool is_new, const struct snapshot *current);
+int page_tracker_copy(const struct snapshot_job *job, const struct sqlitedb *db, bool is_retry);
+int page_tracker_finish(const struct snapshot_job *job, struct snapshot *s);
+/* Returns the generation of the snapshot with this hash, or 0 if it is unknown. */
+uint32_t page_history_find(const struct page_history *h, const uint8_t hash[static MIRROR_HASH_SIZE]);
+
+/* --- commits.c --- */
+
+enum commit_coverage {
+        COMMITS_ALL_SEEN,
+        COMMITS_MISSED,  /* a log may have been overwritten or deleted before it was read */
+        COMMITS_BYPASSED /* the database may have been written without a log */
+};
+
+/* Starts marking in `changed` the pages that commits change. Returns NULL if out of memory. */
+struct commit_watch *commit_watch_new(int dir, const char *name, struct sqlitedb_pages *changed);
+void commit_watch_free(struct commit_watch *w);
+void commit_watch_read_events(struct commit_watch *w);
+/* Marks the pages of all commits up to the state `db` of the database `fd`. The result covers the time since the
+ * last accepted check, and is valid only if `db` is still current. */
+enum commit_coverage commit_watch_check(struct commit_watch *w, int dir, int fd, const struct sqlitedb *db);
+void commit_watch_accept(struct commit_watch *w);

@@ -10,12 +10,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define PAGE_SIZE_MIN       512
-#define PAGE_SIZE_MAX       65536
 #define FILE_HEADER_SIZE    100
 #define JOURNAL_HEADER_SIZE 28
 #define WAL_HEADER_SIZE     32
@@ -32,16 +30,10 @@
 #define SHM_LOCK_OFFSET     128 /* offset of the byte in the -shm file that every SQLite connection locks */
 #define ZEROED_SHM_SIZE_MAX (16 << 20)
 
-enum { SIDECAR_JOURNAL, SIDECAR_WAL };
 const char *const sqlitedb_suffixes[SQLITEDB_SIDECAR_COUNT] = {"-journal", "-wal", "-shm"};
 
 static const char file_magic[] = "SQLite format 3";
 static const uint8_t journal_magic[] = {0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7};
-
-static uint32_t load_be32(const uint8_t *b)
-{
-        return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
-}
 
 static uint32_t load_le32(const uint8_t *b)
 {
@@ -50,7 +42,7 @@ static uint32_t load_le32(const uint8_t *b)
 
 static bool is_valid_block_size(uint32_t size, uint32_t min_size)
 {
-        return size >= min_size && size <= PAGE_SIZE_MAX && (size & (size - 1)) == 0;
+        return size >= min_size && size <= SQLITEDB_PAGE_SIZE_MAX && (size & (size - 1)) == 0;
 }
 
 /* Returns 1 if all bytes were read, 0 if the file ends earlier, or a negative errno. */
@@ -83,6 +75,40 @@ bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[st
         return strlen(database) + strlen(sqlitedb_suffixes[suffix]) < ITEM_NAME_SIZE;
 }
 
+int sqlitedb_open_sidecar(int dir, const char *database, size_t suffix, struct stat *ret_stat)
+{
+        char name[ITEM_NAME_SIZE];
+
+        return sqlitedb_sidecar_name(database, suffix, name) ? open_regular(dir, name, O_RDONLY, ret_stat)
+                                                             : -ENOENT;
+}
+
+void sqlitedb_mark_page(struct sqlitedb_pages *set, uint32_t page)
+{
+        if (page >= 1 && page <= set->count)
+                set->marked[page - 1] = true;
+}
+
+struct page_writer {
+        struct sqlitedb_copy *copy;
+        uint32_t pages; /* the final size of the database */
+};
+
+static int write_page(void *user, uint32_t page, const uint8_t *bytes, uint32_t size)
+{
+        const struct page_writer *w = user;
+
+        sqlitedb_mark_page(&w->copy->written, page);
+        return page <= w->pages ? io_pwrite_all(w->copy->fd, bytes, size, (uint64_t)(page - 1) * size) : 0;
+}
+
+static int truncate_copy(const struct page_writer *w, uint32_t page_size)
+{
+        for (uint32_t page = w->copy->written.count; page > w->pages; page--)
+                sqlitedb_mark_page(&w->copy->written, page);
+        return ftruncate(w->copy->fd, (off_t)w->pages * page_size) == -1 ? -errno : 0;
+}
+
 /* --- The write-ahead log --- */
 
 static void update_wal_checksum(bool big, const uint8_t *bytes, size_t n, uint32_t sum[static 2])
@@ -103,56 +129,67 @@ static bool is_wal_header(const uint8_t *header)
                sum[0] == load_be32(header + 24) && sum[1] == load_be32(header + 28);
 }
 
-struct wal_commit {
-        uint64_t frames; /* number of frames up to and including the commit; 0 if the WAL has no commit */
-        uint32_t pages;  /* the size of the database after the commit */
-};
-
-/* Reads the WAL's valid frames, and stores the last commit in `*ret_last`. If `up_to` is not NULL, stops at
- * that commit and also writes the pages to `copy`. Returns 0 or a negative errno. */
-static int read_wal_frames(const struct sqlitedb *db, uint8_t *frame, const struct wal_commit *up_to,
-                           int copy, struct wal_commit *ret_last)
+static uint64_t frame_offset(const uint8_t *header, uint64_t frame)
 {
-        uint32_t size = load_be32(db->header + 8);
-        uint32_t sum[2] = {load_be32(db->header + 24), load_be32(db->header + 28)};
+        return WAL_HEADER_SIZE + frame * (FRAME_HEADER_SIZE + load_be32(header + 8));
+}
 
-        *ret_last = (struct wal_commit){0};
-        for (uint64_t i = 0; !up_to || i < up_to->frames; i++) {
-                int got = read_at(db->log_fd, frame, FRAME_HEADER_SIZE + size,
-                                  WAL_HEADER_SIZE + i * (FRAME_HEADER_SIZE + size));
+int sqlitedb_read_wal(int fd, struct sqlitedb_wal_position *at, uint32_t end, sqlitedb_page_fn *visit,
+                      void *user)
+{
+        uint8_t frame[FRAME_HEADER_SIZE + SQLITEDB_PAGE_SIZE_MAX];
+        const uint8_t *last_sum = at->frames > 0 ? at->sum : at->header + 24;
+        uint32_t size = load_be32(at->header + 8), sum[2] = {load_be32(last_sum), load_be32(last_sum + 4)};
+        int error = is_wal_header(at->header) ? 0 : -EINVAL;
+
+        for (uint32_t i = at->frames; i < end && !error; i++) {
+                int got = read_at(fd, frame, FRAME_HEADER_SIZE + size, frame_offset(at->header, i));
                 if (got <= 0)
                         return got;
                 uint32_t page = load_be32(frame), pages = load_be32(frame + 4);
-                update_wal_checksum(db->header[3] & 1, frame, 8, sum);
-                update_wal_checksum(db->header[3] & 1, frame + FRAME_HEADER_SIZE, size, sum);
-                if (page == 0 || memcmp(frame + 8, db->header + 16, 8) != 0 ||
+                update_wal_checksum(at->header[3] & 1, frame, 8, sum);
+                update_wal_checksum(at->header[3] & 1, frame + FRAME_HEADER_SIZE, size, sum);
+                if (page == 0 || memcmp(frame + 8, at->header + 16, 8) != 0 ||
                     sum[0] != load_be32(frame + 16) || sum[1] != load_be32(frame + 20))
                         break;
-                if (pages > 0)
-                        *ret_last = (struct wal_commit){.frames = i + 1, .pages = pages};
-                int error = up_to && page <= up_to->pages ? io_pwrite_all(copy, frame + FRAME_HEADER_SIZE,
-                                                                          size, (uint64_t)(page - 1) * size)
-                                                          : 0;
-                if (error)
-                        return error;
+                error = visit ? visit(user, page, frame + FRAME_HEADER_SIZE, size) : 0;
+                if (pages > 0) {
+                        at->frames = i + 1;
+                        at->commits++;
+                        at->pages = pages;
+                        memcpy(at->sum, frame + 16, sizeof(at->sum));
+                }
         }
-        return 0;
+        return error;
+}
+
+/* SQLite overwrites the frames of a commit that it has failed to flush, so the header alone is no proof. */
+bool sqlitedb_wal_continues(const struct sqlitedb *db, const struct sqlitedb_wal_position *at)
+{
+        uint8_t sum[sizeof(at->sum)];
+
+        return db->log_type == SQLITEDB_WAL && at->frames > 0 &&
+               memcmp(db->header, at->header, sizeof(at->header)) == 0 &&
+               read_at(db->log_fd, sum, sizeof(sum), frame_offset(at->header, at->frames - 1) + 16) == 1 &&
+               memcmp(sum, at->sum, sizeof(sum)) == 0;
 }
 
 /* Applies the committed frames of the WAL to the copy. A checkpoint that ran while the database was being
  * copied does no harm: it has written only pages that are in the WAL, and all of these are overwritten
  * here. */
-static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
+static int apply_wal(const struct sqlitedb *db, struct sqlitedb_copy *copy)
 {
-        struct wal_commit last, written;
-        int error = read_wal_frames(db, buffer, NULL, -1, &last);
+        memcpy(copy->wal.header, db->header, sizeof(db->header));
+        struct sqlitedb_wal_position last = copy->wal;
+        int error = sqlitedb_read_wal(db->log_fd, &last, UINT32_MAX, NULL, NULL);
+        struct page_writer writer = {.copy = copy, .pages = last.pages};
 
         if (error || last.frames == 0)
                 return error;
-        error = read_wal_frames(db, buffer, &last, copy, &written);
-        if (error || written.frames != last.frames)
+        error = sqlitedb_read_wal(db->log_fd, &copy->wal, last.frames, write_page, &writer);
+        if (error || copy->wal.frames != last.frames)
                 return error ? error : -EAGAIN;
-        return ftruncate(copy, (off_t)last.pages * load_be32(db->header + 8)) == -1 ? -errno : 0;
+        return truncate_copy(&writer, load_be32(db->header + 8));
 }
 
 /* --- The rollback journal --- */
@@ -168,45 +205,45 @@ static bool is_journal_header(const uint8_t *header)
         return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 && has_valid_journal_sizes(header);
 }
 
-/* Writes the original database page from one journal record back to `copy`. Returns 1 on success, 0 at the
- * end of the journal, or a negative errno. */
-static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t offset, uint32_t nonce, int copy)
+/* A record consists of a page number, the original page and a checksum. */
+static bool is_valid_journal_record(const uint8_t *record, uint32_t size, uint32_t nonce)
 {
-        uint32_t size = load_be32(db->header + 24), sum = nonce;
-        int got = read_at(db->log_fd, record, size + 8, offset);
+        uint32_t sum = nonce;
 
-        if (got <= 0)
-                return got;
-        uint32_t page = load_be32(record);
         for (int at = (int)size - 200; at > 0; at -= 200)
                 sum += record[4 + at];
-        if (page == 0 || sum != load_be32(record + 4 + size))
-                return 0;
-        int error = page <= load_be32(db->header + 16)
-                            ? io_pwrite_all(copy, record + 4, size, (uint64_t)(page - 1) * size)
-                            : 0;
-        return error ? error : 1;
+        return load_be32(record) != 0 && sum == load_be32(record + 4 + size);
 }
 
-/* Uses the rollback journal to undo the unfinished transaction in `copy`, a copy of the database. The journal
- * consists of segments, each of which has a header in its own sector. */
-static int apply_journal(const struct sqlitedb *db, uint8_t *buffer, int copy)
+/* The journal consists of segments, each of which has a header in its own sector. */
+int sqlitedb_read_journal(int fd, const uint8_t *header, sqlitedb_page_fn *visit, void *user)
 {
-        uint32_t sector = load_be32(db->header + 20), size = load_be32(db->header + 24);
-        uint8_t header[JOURNAL_HEADER_SIZE];
-        int more = 1;
+        uint32_t sector = load_be32(header + 20), size = load_be32(header + 24);
+        uint8_t segment[JOURNAL_HEADER_SIZE], record[SQLITEDB_PAGE_SIZE_MAX + 8];
+        int error = has_valid_journal_sizes(header) ? 0 : -EINVAL;
 
-        for (uint64_t at = 0; more > 0; at = (at + sector - 1) / sector * sector) {
-                more = read_at(db->log_fd, header, sizeof(header), at);
-                if (more <= 0 || memcmp(header, journal_magic, sizeof(journal_magic)) != 0)
-                        break;
+        for (uint64_t at = 0; !error; at = (at + sector - 1) / sector * sector) {
+                int got = read_at(fd, segment, sizeof(segment), at);
+                if (got <= 0 || memcmp(segment, journal_magic, sizeof(journal_magic)) != 0)
+                        return got < 0 ? got : 0;
                 at += sector;
-                for (uint32_t left = load_be32(header + 8); left > 0 && more > 0; left--, at += size + 8)
-                        more = restore_page(db, buffer, at, load_be32(header + 12), copy);
+                for (uint32_t left = load_be32(segment + 8); left > 0 && !error; left--, at += size + 8) {
+                        got = read_at(fd, record, size + 8, at);
+                        if (got <= 0 || !is_valid_journal_record(record, size, load_be32(segment + 12)))
+                                return got < 0 ? got : 0;
+                        error = visit(user, load_be32(record), record + 4, size);
+                }
         }
-        if (more < 0)
-                return more;
-        return ftruncate(copy, (off_t)load_be32(db->header + 16) * size) == -1 ? -errno : 0;
+        return error;
+}
+
+/* Undoes the unfinished transaction in the copy. */
+static int apply_journal(const struct sqlitedb *db, struct sqlitedb_copy *copy)
+{
+        struct page_writer writer = {.copy = copy, .pages = load_be32(db->header + 16)};
+        int error = sqlitedb_read_journal(db->log_fd, db->header, write_page, &writer);
+
+        return error ? error : truncate_copy(&writer, load_be32(db->header + 24));
 }
 
 /* Returns true if the journal belongs to a transaction over several databases, in which case it ends with the
@@ -226,9 +263,7 @@ static bool has_super_journal(const struct sqlitedb *db)
 static int open_journal_or_wal(int dir, const char *database, size_t sidecar, struct stat *ret_stat,
                                uint8_t ret_header[static WAL_HEADER_SIZE])
 {
-        char name[ITEM_NAME_SIZE];
-        int fd = sqlitedb_sidecar_name(database, sidecar, name) ? open_regular(dir, name, O_RDONLY, ret_stat)
-                                                                : -ENOENT;
+        int fd = sqlitedb_open_sidecar(dir, database, sidecar, ret_stat);
 
         if (fd < 0) {
                 *ret_stat = (struct stat){0};
@@ -276,18 +311,26 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
         return false;
 }
 
+uint32_t sqlitedb_page_size(int fd)
+{
+        uint8_t header[FILE_HEADER_SIZE];
+
+        if (read_at(fd, header, sizeof(header), 0) != 1 || memcmp(header, file_magic, sizeof(file_magic)) != 0)
+                return 0;
+        /* A stored value of 1 means 65536. */
+        uint32_t size = (uint32_t)header[16] << 8 | (uint32_t)header[17] << 16;
+        return is_valid_block_size(size, PAGE_SIZE_MIN) ? size : 0;
+}
+
 bool sqlitedb_is_truncated(int fd)
 {
         uint8_t header[FILE_HEADER_SIZE];
         struct stat st;
 
-        if (read_at(fd, header, sizeof(header), 0) != 1 || fstat(fd, &st) == -1 ||
-            memcmp(header, file_magic, sizeof(file_magic)) != 0)
+        if (read_at(fd, header, sizeof(header), 0) != 1 || fstat(fd, &st) == -1)
                 return false;
-        /* the page size; a stored value of 1 means 65536 */
-        uint32_t size = (uint32_t)header[16] << 8 | (uint32_t)header[17] << 16;
         bool count_is_valid = memcmp(header + 24, header + 92, 4) == 0;
-        return count_is_valid && (uint64_t)st.st_size < (uint64_t)load_be32(header + 28) * size;
+        return count_is_valid && (uint64_t)st.st_size < (uint64_t)load_be32(header + 28) * sqlitedb_page_size(fd);
 }
 
 /* Returns true if a commit is in progress in a database that has no valid journal (as with journal_mode
@@ -342,25 +385,28 @@ void sqlitedb_close(struct sqlitedb *db)
         db->log_fd = -1;
 }
 
-int sqlitedb_apply_log(const struct sqlitedb *db, int copy)
+/* SQLite restarts or removes the log before it writes any database page that the log does not cover, so an
+ * unchanged header is sufficient proof. */
+bool sqlitedb_is_current(const struct sqlitedb *db, int fd)
 {
-        uint8_t *buffer = malloc(FRAME_HEADER_SIZE + PAGE_SIZE_MAX), header[WAL_HEADER_SIZE];
+        uint8_t header[WAL_HEADER_SIZE];
         struct stat st;
 
-        if (!buffer)
-                return -ENOMEM;
-        int error =
-                db->log_type == SQLITEDB_WAL ? apply_wal(db, buffer, copy) : apply_journal(db, buffer, copy);
-        free(buffer);
-        if (error)
-                return error;
-        /* The copy is valid only if SQLite has not restarted or removed the journal or WAL during the copy.
-         * SQLite does one of the two before it writes any database page that this log does not cover, so an
-         * unchanged header is sufficient proof. */
-        bool same = read_at(db->log_fd, header, sizeof(header), 0) == 1 &&
-                    memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log_fd, &st) == 0 &&
-                    st.st_nlink > 0;
-        return same ? 0 : -EAGAIN;
+        if (db->log_type == SQLITEDB_NO_LOG)
+                return fstat(fd, &st) == 0 && st.st_size == db->file.st_size &&
+                       item_timespec_ns(&st.st_ctim) == item_timespec_ns(&db->file.st_ctim);
+        return read_at(db->log_fd, header, sizeof(header), 0) == 1 &&
+               memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log_fd, &st) == 0 &&
+               st.st_nlink > 0;
+}
+
+int sqlitedb_apply_log(const struct sqlitedb *db, int fd, struct sqlitedb_copy *copy)
+{
+        int error = 0;
+
+        if (db->log_type != SQLITEDB_NO_LOG)
+                error = db->log_type == SQLITEDB_WAL ? apply_wal(db, copy) : apply_journal(db, copy);
+        return error || sqlitedb_is_current(db, fd) ? error : -EAGAIN;
 }
 
 int64_t sqlitedb_mtime(const struct sqlitedb *db)
@@ -479,7 +525,7 @@ static bool merge_log_into_database(int dir, const char *name, int fd)
 
         if (done && db.log_fd != -1)
                 done = db.log_file.st_uid == db.file.st_uid && db.file.st_nlink == 1 &&
-                       sqlitedb_apply_log(&db, fd) == 0 && apply_file_mtime(fd, sqlitedb_mtime(&db)) == 0 &&
+                       sqlitedb_apply_log(&db, fd, &(struct sqlitedb_copy){.fd = fd}) == 0 && apply_file_mtime(fd, sqlitedb_mtime(&db)) == 0 &&
                        fsync(fd) == 0 &&
                        remove_sidecar(dir, name, db.log_type == SQLITEDB_WAL ? SIDECAR_WAL : SIDECAR_JOURNAL);
         sqlitedb_close(&db);
