@@ -20,6 +20,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+struct patch;
+
 /* The callbacks through which a replica gets file contents from the primary. */
 struct content_source {
         /* Requests the content of a file from `offset` on. Replies arrive in the order of the requests.
@@ -32,11 +34,13 @@ struct content_source {
         /* Builds the new file in `fd` by a delta transfer. Unchanged parts are copied from the older file
          * `from`, which has `size` bytes, and the rest is fetched from the primary. `fd` already has its
          * final size. If `cloned` is set, `fd` starts as a reflink of `from`; otherwise it has no data. No
-         * request may be outstanding. The callback may pass the beginning of the new file to
-         * apply_hash_received_data(). Returns the same values as receive(), or -ENOENT if the whole file must
+         * request may be outstanding. Returns the same values as receive(), or -ENOENT if the whole file must
          * be transferred. */
         int (*fetch_delta)(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                            bool cloned);
+        /* Works like fetch_delta(), but passes the changed blocks to patch_add(). Returns -ENOENT if they are
+         * too many. */
+        int (*fetch_patch)(void *user, const struct queued_change *w, struct patch *p);
         /* Returns the file's content if the primary sent it together with the change, as it does for small
          * files. Otherwise returns NULL. The callback may be NULL. */
         const void *(*get_inline)(void *user, const struct queued_change *w);
@@ -205,6 +209,7 @@ struct installed_file {
  *   stage.c    creating new files in the work area
  *   rename.c    renamed files
  *   in_place.c  files that are changed in place
+ *   patch.c     large files in which only some blocks have changed
  *   install.c   moving files into and out of the tree, and the fate of the old files
  *   small_files.c   small new files, created while others are put into the tree
  *   sync.c    syncing to disk */

@@ -66,6 +66,15 @@ static void request_content(struct apply_round *r, struct round_entry *p, enum s
                 receive_all_replies(r);
 }
 
+static int stage_difference(struct applier *c, struct round_entry *p)
+{
+        int error = patch_stage(c, &p->change, p->work_number);
+
+        if (!error)
+                p->state = STAGE_PATCH;
+        return error == -ENOENT ? apply_stage_from_delta(c, &p->change, p->work_number) : error;
+}
+
 /* Creates a new file from local data, by a delta transfer, or by requesting the whole file from the
  * primary. */
 static void stage_new_file(struct apply_round *r, struct round_entry *p)
@@ -79,10 +88,9 @@ static void stage_new_file(struct apply_round *r, struct round_entry *p)
                 error = apply_stage_from_local(c, &p->change, p->work_number);
         if (error == -ENOENT && file && p->change.item.size >= APPLY_LARGE_FILE_BYTES) {
                 receive_all_replies(r);
-                error = r->error ? r->error
-                        : transfer_has_begun(c, &p->change)
-                                ? -ENOENT
-                                : apply_stage_from_delta(c, &p->change, p->work_number);
+                error = r->error                            ? r->error
+                        : transfer_has_begun(c, &p->change) ? -ENOENT
+                                                            : stage_difference(c, p);
                 if (error == -ENOENT)
                         error = transfer_stage_file(c, &p->change, p->work_number);
                 if (error == -ENOTCONN)
@@ -94,7 +102,7 @@ static void stage_new_file(struct apply_round *r, struct round_entry *p)
                 request_content(r, p, STAGE_REQUESTED);
         else if (error)
                 round_record_change_result(c, &p->change, error);
-        else
+        else if (p->state != STAGE_PATCH)
                 p->state = STAGE_READY;
 }
 
@@ -181,7 +189,8 @@ static void stage_hard_links(struct apply_round *r)
                 struct round_entry *p = &r->entries[i];
                 if (p->state != STAGE_HARD_LINK)
                         continue;
-                if (r->entries[p->link_source].state == STAGE_UPDATE_IN_PLACE) {
+                if (r->entries[p->link_source].state == STAGE_UPDATE_IN_PLACE ||
+                    r->entries[p->link_source].state == STAGE_PATCH) {
                         /* The file to link to is updated in place, so it is not in the staging directory.
                          * Leave this entry queued; it is linked with the next portion of the batch. */
                         p->state = STAGE_NONE;
@@ -209,6 +218,7 @@ static int prepare_for_install(struct apply_round *r)
                         number[count++] = r->entries[i].work_number;
                 else
                         small += r->entries[i].state == STAGE_SMALL_FILE ||
+                                 r->entries[i].state == STAGE_PATCH ||
                                  r->entries[i].state == STAGE_UPDATE_IN_PLACE;
         if (count + small > 0 && !manifest_has_free_space(r->applier->manifest))
                 return -ENOSPC;
@@ -223,6 +233,10 @@ static int install_entry(struct apply_round *r, struct round_entry *p, int not_r
 
         if (p->state == STAGE_SMALL_FILE && file < 0)
                 return file;
+        if (p->state == STAGE_PATCH && !not_ready)
+                not_ready = patch_apply(r->applier, &p->change, p->work_number, &p->installed);
+        if (not_ready == UPDATE_IN_PLACE)
+                return 0;
         if (not_ready && file == -1)
                 apply_remove_staged_file(r->applier, p->work_number);
         int error = not_ready ? not_ready
@@ -244,7 +258,7 @@ static void install_staged_files(struct apply_round *r, int not_ready, uint64_t 
                         p->error = not_ready ? not_ready
                                              : in_place_apply_update(r->applier, &p->change, p->work_number,
                                                                      &p->update);
-                if (p->state != STAGE_READY && p->state != STAGE_SMALL_FILE)
+                if (p->state != STAGE_READY && p->state != STAGE_SMALL_FILE && p->state != STAGE_PATCH)
                         continue;
                 int error = install_entry(r, p, not_ready, published);
                 p->state = error ? STAGE_NONE : STAGE_INSTALLED;

@@ -10,6 +10,7 @@
 #include "resource/mirror/apply/rename.h"
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/scan/content.h"
+#include "resource/mirror/snapshot/sqlitedb.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -106,6 +107,7 @@ static enum update_plan plan_same_name_update(struct applier *c, const struct qu
                 return UPDATE_NONE;
         bool usable = fstat(fd, &st) == 0 && (uint64_t)st.st_size == r->item.size &&
                       (!same || can_update_in_place(c, w, fd));
+        bool is_database = sqlitedb_page_size(fd) != 0; /* A commit never only appends. */
         close(fd);
         if (!usable)
                 return UPDATE_NONE;
@@ -113,7 +115,7 @@ static enum update_plan plan_same_name_update(struct applier *c, const struct qu
         u->mtime = r->item.mtime;
         u->file = (struct installed_file){.inode = r->inode, .ctime = item_timespec_ns(&st.st_ctim)};
         memcpy(u->hash, r->item.hash, MIRROR_HASH_SIZE);
-        return same ? UPDATE_ATTRIBUTES : UPDATE_APPEND;
+        return same ? UPDATE_ATTRIBUTES : is_database ? UPDATE_NONE : UPDATE_APPEND;
 }
 
 /* Looks for a renamed file to append to. A log that is rotated while it is being written arrives under its
@@ -322,10 +324,10 @@ int in_place_receive_appended_data(struct applier *c, const struct queued_change
 
 /* --- Changing the file --- */
 
-/* Sets the attributes of a file that applications can already access. The owner and the mode cannot be
+/* The owner and the mode cannot be
  * changed in one step. Before the owner changes, the mode is therefore reduced to the permissions that both
  * the old and the new mode grant, so that nobody gains access in between. */
-static int set_attributes(int fd, const struct item *is)
+int in_place_set_attributes(int fd, const struct item *is)
 {
         struct stat st;
 
@@ -349,7 +351,7 @@ int in_place_apply_update(struct applier *c, const struct queued_change *w, uint
         int error = appends ? write_appended_data(c, w, number, u, fd) : 0;
         if (!error && appends)
                 (void)sync_file_range(fd, (off_t)u->old_size, 0, SYNC_FILE_RANGE_WRITE);
-        error = error ? error : set_attributes(fd, &w->item);
+        error = error ? error : in_place_set_attributes(fd, &w->item);
         refresh_ctime(c, fd, u);
         close(fd);
         return error;

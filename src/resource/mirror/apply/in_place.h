@@ -1,5 +1,5 @@
-/* Appends to a file on a replica, or changes its attributes, without copying the file's content (mirror rule
- * M25). */
+/* Appends to a file on a replica, overwrites some of its blocks or changes its attributes, without copying the
+ * file's content (mirror rules M25, M40). */
 #pragma once
 
 #include "resource/mirror/apply/apply.h"
@@ -53,3 +53,33 @@ void in_place_recover_append(const struct applier *c, const char *name);
 /* Returns true if this replica has recently appended to a file that had the content `hash`. That content then
  * still exists, as the beginning of the longer file. */
 bool in_place_was_appended_to(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
+/* Sets the attributes of a file that applications can already access. */
+int in_place_set_attributes(int fd, const struct item *is);
+
+/* --- patch.c --- */
+
+/* A patch writes each block three times, and makes readers wait. A larger change replaces the file. */
+#define PATCH_BYTES_MAX (256U << 20)
+static inline uint64_t patch_size_max(uint64_t file_size)
+{
+        return file_size / 4 < PATCH_BYTES_MAX ? file_size / 4 : PATCH_BYTES_MAX;
+}
+
+struct patch {
+        int fd, base_fd;
+        const struct item *base; /* describes the replica's file, `base_fd` */
+        /* the primary has named the blocks that differ between the two hashes, so the file need not be read */
+        bool is_exact;
+        uint64_t hashed_bytes; /* so many unchanged bytes at the beginning are already in applier.hash */
+};
+
+/* Adds new content, or zeros if `bytes` is NULL. The offsets must ascend. Returns 0 or a negative errno. */
+int patch_add(struct patch *p, uint64_t offset, const uint8_t *bytes, uint64_t size);
+/* Works like apply_stage_from_delta(), but the staged file is a patch for patch_apply(). */
+int patch_stage(struct applier *c, const struct queued_change *w, uint64_t number);
+/* Returns UPDATE_IN_PLACE if the file in the tree has been patched; `*ret_file` must then be recorded in the
+ * manifest. Returns 0 if the staged file is now a complete new file on disk, or else a negative errno. */
+int patch_apply(struct applier *c, const struct queued_change *w, uint64_t number,
+                struct installed_file *ret_file);
+/* Undoes a patch that a crash has interrupted. */
+void patch_recover(const struct applier *c);

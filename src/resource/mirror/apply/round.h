@@ -12,6 +12,7 @@ enum stage_state {
         STAGE_APPENDED_DATA_REQUESTED, /* the appended part has been requested */
         STAGE_APPEND_MISMATCH, /* the reply has shown that the file changed in other ways than by appending */
         STAGE_UPDATE_IN_PLACE, /* the file in the tree is to be changed in place */
+        STAGE_PATCH,           /* the changed blocks are in the work area */
         STAGE_READY,           /* complete in the work area */
         STAGE_SMALL_FILE,      /* being created by small_files.c */
         STAGE_HARD_LINK,       /* to be created as a hard link to the entry with the index `link_source` */

@@ -419,11 +419,8 @@ int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint
         int fd = apply_create_staged_file(c, number);
         bool cloned = fd >= 0 && ioctl(fd, FICLONE, from) == 0;
         int error = fd < 0 ? fd : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
-        hash_begin(c->hash);
-        c->hash_on_receive = true;
-        c->hashed_bytes = 0;
+
         if (!error)
                 error = c->source.fetch_delta(c->source.user, w, from, size, fd, cloned);
-        c->hash_on_receive = false;
-        return fd < 0 ? fd : finish_partly_hashed_file(c, fd, w, number, c->hashed_bytes, error);
+        return fd < 0 ? fd : apply_finish_staged_file(c, fd, w, number, error);
 }

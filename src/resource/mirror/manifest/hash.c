@@ -152,10 +152,10 @@ void hash_path(struct hasher *h, const char *path, uint8_t ret_hash[static MIRRO
  * terms do not depend on the lanes, so their sums can be stored. libxxhash has no interface for these steps.
  * The constants and the offsets into the secret are those of the XXH3 specification. */
 
-#define STRIPE_SIZE 64
-#define STRIPES     (HASH_SEGMENT_SIZE / STRIPE_SIZE)
-#define PRIME32     0x9E3779B1U
-#define PRIME64_LOW 0x9E3779B185EBCA87U
+#define STRIPE_SIZE  64
+#define STRIPES      (HASH_SEGMENT_SIZE / STRIPE_SIZE)
+#define PRIME32      0x9E3779B1U
+#define PRIME64_LOW  0x9E3779B185EBCA87U
 #define PRIME64_HIGH 0xC2B2AE3D27D4EB4FU
 
 static uint64_t load_lane(const uint8_t *bytes, size_t lane)

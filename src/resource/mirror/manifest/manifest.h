@@ -167,7 +167,7 @@ uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned k
  * another one yet. It covers this node's current and previous run as primary. `origin` is the inode.
  * `version` says when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
- * CONTENT_REPLACED_NOT_APPENDED has the contents that replaced a shorter file instead of being appended to it
+ * CONTENT_REPLACED_NOT_APPENDED has the contents that replaced another file instead of being written into it
  * (mirror rule M25). */
 enum content_list {
         CONTENT_VANISHED,
@@ -263,7 +263,7 @@ struct queued_change {
         struct version_stamp stamp;
         uint64_t content_version, name_version;
         int64_t sort_key; /* sort key among the files: the time of the change, in ns */
-        /* another file replaced the old one, so a replica must not append to it (mirror rule M25) */
+        /* another file replaced the old one, so a replica must not change it in place (mirror rule M25) */
         bool replaced;
 };
 /* The phases in which a replica applies a batch of changes, in order (mirror rule M15). */

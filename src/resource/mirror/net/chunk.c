@@ -18,6 +18,7 @@
 #define BOUNDARY_MASK_LOOSE  (((1ULL << 14) - 1) << 50)
 
 struct chunker {
+        uint32_t block_size;
         uint64_t gear[256];
         uint8_t bytes[BUFFER_SIZE];
 };
@@ -61,21 +62,25 @@ static size_t find_chunk_boundary(const uint64_t gear[static 256], const uint8_t
 static bool split_into_chunks(struct chunker *k, int fd, uint64_t size, struct hasher *hash,
                               const atomic_bool *stop, chunk_fn *on_chunk, void *user)
 {
+        size_t size_max = k->block_size ? k->block_size : CHUNK_SIZE_MAX;
         size_t have = 0, at = 0; /* fill level and read position of `k->bytes` */
 
         for (uint64_t offset = 0; offset < size;) {
-                if (have - at < CHUNK_SIZE_MAX && offset + (have - at) < size) {
+                if (have - at < size_max && offset + (have - at) < size) {
                         memmove(k->bytes, k->bytes + at, have - at);
                         have -= at;
                         at = 0;
                         uint64_t left = size - offset - have;
-                        size_t more = left < BUFFER_SIZE - have ? (size_t)left : BUFFER_SIZE - have;
+                        size_t more = left < 4 * size_max - have ? (size_t)left : 4 * size_max - have;
                         if (io_pread_all(fd, k->bytes + have, more, offset + have) < 0)
                                 return false;
                         have += more;
                 }
-                struct chunk c = {.offset = offset,
-                                  .size = (uint32_t)find_chunk_boundary(k->gear, k->bytes + at, have - at)};
+                struct chunk c = {.bytes = k->bytes + at,
+                                  .offset = offset,
+                                  .size = (uint32_t)(have - at < size_max ? have - at : size_max)};
+                if (!k->block_size)
+                        c.size = (uint32_t)find_chunk_boundary(k->gear, c.bytes, c.size);
                 c.zero = sparse_is_all_zero(k->bytes + at, c.size);
                 hash_begin(hash);
                 hash_add(hash, k->bytes + at, c.size);
@@ -86,10 +91,9 @@ static bool split_into_chunks(struct chunker *k, int fd, uint64_t size, struct h
                         return false;
                 /* A run of zeros contains no chunk boundary, so the rest of a file hole consists of chunks
                  * identical to this one. Report them without reading the hole. */
-                uint64_t before = offset, hole = c.zero && c.size == CHUNK_SIZE_MAX
-                                                         ? sparse_hole_end(fd, offset, size)
-                                                         : offset;
-                for (; hole - offset >= CHUNK_SIZE_MAX; offset += c.size) {
+                uint64_t before = offset,
+                         hole = c.zero && c.size == size_max ? sparse_hole_end(fd, offset, size) : offset;
+                for (; hole - offset >= size_max; offset += c.size) {
                         c.offset = offset;
                         if (!on_chunk(user, &c) || (stop && atomic_load(stop)))
                                 return false;
@@ -99,15 +103,18 @@ static bool split_into_chunks(struct chunker *k, int fd, uint64_t size, struct h
         return true;
 }
 
-bool chunk_split_file(int fd, uint64_t size, struct hasher *hash, const atomic_bool *stop, chunk_fn *on_chunk,
-                      void *user)
+bool chunk_split_file(int fd, uint64_t size, uint32_t block_size, const uint8_t seed[static HASH_SEED_SIZE],
+                      const atomic_bool *stop, chunk_fn *on_chunk, void *user)
 {
         struct chunker *k = malloc(sizeof(*k));
 
         if (!k)
                 return false;
+        k->block_size = block_size;
         init_gear_table(k->gear);
-        bool whole = split_into_chunks(k, fd, size, hash, stop, on_chunk, user);
+        struct hasher *hash = hash_new(seed);
+        bool whole = hash && split_into_chunks(k, fd, size, hash, stop, on_chunk, user);
+        hash_free(hash);
         free(k);
         return whole;
 }

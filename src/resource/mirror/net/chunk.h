@@ -13,6 +13,7 @@
 
 struct chunk {
         uint8_t hash[MIRROR_HASH_SIZE];
+        const uint8_t *bytes; /* valid only during the callback */
         uint64_t offset;
         uint32_t size;
         bool zero; /* contains only zeros, for example in a hole */
@@ -20,6 +21,7 @@ struct chunk {
 
 typedef bool chunk_fn(void *user, const struct chunk *c); /* returns false to stop */
 /* Calls `on_chunk` for each chunk of the first `size` bytes, in order. Returns false if those bytes cannot be
- * read, or if the callback or `stop` ended the work. `stop` may be NULL. */
-bool chunk_split_file(int fd, uint64_t size, struct hasher *hash, const atomic_bool *stop, chunk_fn *on_chunk,
-                      void *user);
+ * read, or if the callback or `stop` ended the work. `stop` may be NULL. Unless `block_size` is 0, the chunks
+ * are fixed blocks of that size. */
+bool chunk_split_file(int fd, uint64_t size, uint32_t block_size, const uint8_t seed[static HASH_SEED_SIZE],
+                      const atomic_bool *stop, chunk_fn *on_chunk, void *user);

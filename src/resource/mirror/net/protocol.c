@@ -309,6 +309,18 @@ void proto_send_file_request(struct channel *w, enum proto_tag tag, const struct
         channel_end_message(w);
 }
 
+void proto_send_pages_request(struct channel *w, const struct queued_change *new, const uint8_t *old_hash)
+{
+        struct proto_file_request g = {.size = new->item.size};
+
+        text_copy(g.dir, sizeof(g.dir), new->dir);
+        text_copy(g.name, sizeof(g.name), new->name);
+        struct writer *to = begin_file_request(w, PROTO_GET_PAGES, &g);
+        writer_put_bytes(to, old_hash, MIRROR_HASH_SIZE);
+        writer_put_bytes(to, new->item.hash, MIRROR_HASH_SIZE);
+        channel_end_message(w);
+}
+
 void proto_send_upload(struct channel *w, const struct proto_upload *u)
 {
         writer_put_u64(begin_file_request(w, PROTO_UPLOAD, &u->file), u->inode);
@@ -342,6 +354,18 @@ void proto_decode_file_request(struct reader *r, struct proto_file_request *ret)
 {
         decode_file_range(r, ret);
         ret->slice_ms = reader_remaining(r) ? reader_get_u32(r) : 0;
+}
+
+void proto_decode_pages_request(struct reader *r, struct proto_file_request *ret)
+{
+        decode_file_range(r, ret);
+        ret->slice_ms = 0;
+        const uint8_t *old = reader_get_bytes(r, MIRROR_HASH_SIZE),
+                      *new = reader_get_bytes(r, MIRROR_HASH_SIZE);
+        if (r->failed)
+                return;
+        memcpy(ret->old_hash, old, MIRROR_HASH_SIZE);
+        memcpy(ret->new_hash, new, MIRROR_HASH_SIZE);
 }
 
 void proto_decode_upload(struct reader *r, struct proto_upload *ret)

@@ -59,6 +59,9 @@ enum proto_tag {
         PROTO_UPLOAD,
         /* from the replica: a text that says how much it has copied; only with PROTO_PRIMARY_SLICES */
         PROTO_PROGRESS,
+        /* from the replica: like PROTO_GET_FILE, but only for the pages that differ between two contents. The
+         * reply fails if the primary does not know these pages. Only with PROTO_PRIMARY_PATCHES. */
+        PROTO_GET_PAGES = 24,
 };
 
 #define PROTO_BLOCK_SIZE  (1 << 16) /* block size for PROTO_GET_BLOCK_HASHES, in bytes */
@@ -79,6 +82,8 @@ enum proto_tag {
 
 /* Bits of proto_welcome.features. Earlier releases send none. */
 #define PROTO_PRIMARY_SLICES 1U /* the primary knows `slice_ms`, `transferring` and PROTO_PROGRESS */
+/* the primary knows PROTO_GET_PAGES, and sets an entry's flag `replaced` whatever the size of the new file */
+#define PROTO_PRIMARY_PATCHES 4U
 
 struct proto_hello {
         char node[64];
@@ -134,6 +139,7 @@ struct proto_file_request {
         uint64_t size;     /* end of the requested range */
         uint64_t offset;   /* start of the requested range, for PROTO_GET_RANGE */
         uint32_t slice_ms; /* unless 0, the primary ends its reply after this time; optional */
+        uint8_t old_hash[MIRROR_HASH_SIZE], new_hash[MIRROR_HASH_SIZE]; /* for PROTO_GET_PAGES */
 };
 struct proto_upload {
         struct proto_file_request file; /* the file, with the size that may be fetched in advance */
@@ -155,6 +161,7 @@ void proto_send_entry(struct channel *w, const char *dir, const struct manifest_
 void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t);
 /* `tag` is PROTO_GET_FILE, PROTO_GET_RANGE, PROTO_GET_BLOCK_HASHES or PROTO_GET_CHUNK_LIST. */
 void proto_send_file_request(struct channel *w, enum proto_tag tag, const struct proto_file_request *g);
+void proto_send_pages_request(struct channel *w, const struct queued_change *new, const uint8_t *old_hash);
 void proto_send_upload(struct channel *w, const struct proto_upload *u);
 void proto_send_block_hashes(struct channel *w, const uint8_t *hashes, size_t count);
 #define PROTO_CHUNK_RECORD_SIZE (MIRROR_HASH_SIZE + 4)
@@ -182,4 +189,5 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret);
 /* On success, the caller must release the item. */
 void proto_decode_root_attributes(struct reader *r, struct item *ret);
 void proto_decode_file_request(struct reader *r, struct proto_file_request *ret);
+void proto_decode_pages_request(struct reader *r, struct proto_file_request *ret);
 void proto_decode_upload(struct reader *r, struct proto_upload *ret);

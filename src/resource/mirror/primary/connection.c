@@ -41,9 +41,10 @@ struct connection {
         uint8_t seed[HASH_SEED_SIZE];
         /* the last reply told the replica that all renames and deletions up to this version are known */
         uint64_t resolved_version;
-        bool sent_final_reply;  /* the last reply was sent after the stopping primary's final scan */
-        uint32_t inline_budget; /* bytes of inline content that the current reply may still carry */
-        struct item root;       /* the root's attributes as last sent; ITEM_DELETED until then */
+        bool sent_final_reply;    /* the last reply was sent after the stopping primary's final scan */
+        uint32_t inline_budget;   /* bytes of inline content that the current reply may still carry */
+        struct item root;         /* the root's attributes as last sent; ITEM_DELETED until then */
+        uint64_t applied_version; /* the replica has applied all changes up to this version */
         struct snapshot_reader snapshots;
         uint32_t features; /* the replica's feature bits */
         struct id_map id_map;
@@ -111,7 +112,8 @@ static int perform_handshake(struct connection *c)
 {
         struct mirror_server *s = c->server;
         struct proto_hello hello;
-        struct proto_welcome w = {.supports_chunks = true, .features = PROTO_PRIMARY_SLICES};
+        struct proto_welcome w = {.supports_chunks = true,
+                                  .features = PROTO_PRIMARY_SLICES | PROTO_PRIMARY_PATCHES};
         char why[TREE_ERROR_SIZE] = "";
         struct reader r;
         uint8_t tag;
@@ -196,6 +198,7 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
 
         if (a->after_version != r->attempted_version)
                 r->active_ms = clock_now_ms(CLOCK_BOOTTIME);
+        c->applied_version = a->unfinished == 0 && !a->full_listing ? a->after_version : a->position;
         r->attempted_version = a->after_version;
         r->position = a->position;
         /* A new request shows that the replica has processed the last reply. */
@@ -270,7 +273,7 @@ static bool send_manifest_entry(void *user, const char *dir, const struct manife
 
         snapshot_reader_pin_announced(&c->snapshots, dir, r->name, r->item.hash);
         sent.item = adapt_item_to_replica(c, &r->item, &copy);
-        proto_send_entry(c->channel, dir, &sent, scan_is_replacement(c->manifest, r));
+        proto_send_entry(c->channel, dir, &sent, scan_is_replacement(c->manifest, r, c->applied_version));
         item_destroy(&copy);
         c->replica->active_ms = clock_now_ms(CLOCK_BOOTTIME);
         send_inline_content(c, dir, r);
@@ -415,8 +418,9 @@ static int serve_requests(struct connection *c)
                         proto_decode_changes_request(&r, &a);
                         error = r.failed ? -EBADMSG : send_changes(c, &a);
                 } else if (tag == PROTO_GET_FILE || tag == PROTO_GET_BLOCK_HASHES ||
-                           tag == PROTO_GET_CHUNK_LIST || tag == PROTO_GET_RANGE) {
-                        proto_decode_file_request(&r, &g);
+                           tag == PROTO_GET_CHUNK_LIST || tag == PROTO_GET_RANGE || tag == PROTO_GET_PAGES) {
+                        (tag == PROTO_GET_PAGES ? proto_decode_pages_request : proto_decode_file_request)(&r,
+                                                                                                          &g);
                         if (!r.failed && is_excluded(c, &g))
                                 proto_send_file_end(c->channel, false);
                         else if (!r.failed)

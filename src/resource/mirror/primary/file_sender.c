@@ -1,6 +1,7 @@
 /* Sends file contents, block hashes and chunk lists to a replica, in the thread of its connection. */
 #include "resource/mirror/primary/file_sender.h"
 
+#include "resource/mirror/apply/in_place.h"
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/integrity/scrub.h"
 #include "resource/mirror/mirror.h"
@@ -8,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <unistd.h>
 
 /* Bytes of file data in one message. The replica writes whole pages faster than partial ones. */
@@ -94,81 +96,83 @@ static bool send_file(const struct file_sender *c, int fd, const struct proto_fi
         return true;
 }
 
-static bool send_block_hashes(const struct file_sender *c, int fd, uint64_t size)
+/* Sends the pages in which the file's snapshot differs from the replica's version (mirror rule M41). Sends
+ * nothing if they are unknown or too many. */
+static bool send_changed_pages(const struct file_sender *c, int fd, const struct proto_file_request *g)
 {
-        static _Thread_local uint8_t bytes[PROTO_BLOCK_SIZE], sums[PROTO_HASHES_MAX * MIRROR_HASH_SIZE];
-        struct hasher *hash = hash_new(c->seed);
-        size_t count = 0;
+        const struct snapshot *s = snapshot_reader_find(c->snapshots, g->dir, g->name);
+        uint32_t base = s ? page_history_find(&s->history, g->old_hash) : 0;
+        uint64_t changed = 0;
 
-        for (uint64_t at = 0; hash && at < size; at += PROTO_BLOCK_SIZE) {
-                size_t n = size - at < PROTO_BLOCK_SIZE ? (size_t)(size - at) : PROTO_BLOCK_SIZE;
-                if (pread(fd, bytes, n, (off_t)at) != (ssize_t)n)
-                        break;
-                hash_begin(hash);
-                hash_add(hash, bytes, n);
-                hash_end(hash, sums + count++ * MIRROR_HASH_SIZE);
-                if (count < PROTO_HASHES_MAX && at + n < size)
-                        continue;
-                proto_send_block_hashes(c->channel, sums, count);
-                *c->active_ms = mirror_now_ms();
-                count = 0;
-                if (channel_flush(c->channel) || at + n == size) {
-                        hash_free(hash);
-                        return at + n == size;
+        if (base == 0 || memcmp(s->hash, g->new_hash, MIRROR_HASH_SIZE) != 0)
+                return false;
+        uint64_t page_size = s->history.page_size, count = s->size / page_size;
+        for (size_t i = 0; i < count; i++)
+                changed += s->history.changed_in[i] > base ? page_size : 0;
+        if (changed > patch_size_max(s->size))
+                return false;
+        for (size_t i = 0; i < count; i++)
+                for (uint64_t at = i * page_size, end = at + page_size, n;
+                     s->history.changed_in[i] > base && at < end; at += n) {
+                        n = send_file_data_message(c, fd, at, end);
+                        if (n == 0)
+                                return false;
+                        *c->active_ms = mirror_now_ms();
                 }
-        }
-        hash_free(hash);
-        return false;
+        return true;
 }
 
-struct chunk_list_buffer {
+struct hash_list {
         const struct file_sender *sender;
+        bool fixed_blocks;
         struct writer writer;
         size_t count;
         uint8_t bytes[PROTO_HASHES_MAX * PROTO_CHUNK_RECORD_SIZE];
 };
 
-static bool append_chunk_record(void *user, const struct chunk *k)
+static bool flush_hash_list(struct hash_list *list)
 {
-        struct chunk_list_buffer *cut = user;
-
-        writer_put_bytes(&cut->writer, k->hash, MIRROR_HASH_SIZE);
-        writer_put_u32(&cut->writer, k->size);
-        if (++cut->count < PROTO_HASHES_MAX)
-                return true;
-        proto_send_chunk_list(cut->sender->channel, cut->bytes, cut->count);
-        writer_init(&cut->writer, cut->bytes, sizeof(cut->bytes));
-        cut->count = 0;
-        *cut->sender->active_ms = mirror_now_ms();
-        return channel_flush(cut->sender->channel) == 0;
+        if (list->count > 0)
+                (list->fixed_blocks ? proto_send_block_hashes
+                                    : proto_send_chunk_list)(list->sender->channel, list->bytes, list->count);
+        writer_init(&list->writer, list->bytes, sizeof(list->bytes));
+        list->count = 0;
+        *list->sender->active_ms = mirror_now_ms();
+        return channel_flush(list->sender->channel) == 0;
 }
 
-static bool send_chunk_list(const struct file_sender *c, int fd, uint64_t size)
+static bool append_hash(void *user, const struct chunk *k)
 {
-        static _Thread_local struct chunk_list_buffer cut;
-        struct hasher *hash = hash_new(c->seed);
+        struct hash_list *list = user;
 
-        cut.sender = c;
-        cut.count = 0;
-        writer_init(&cut.writer, cut.bytes, sizeof(cut.bytes));
-        bool whole = hash && chunk_split_file(fd, size, hash, NULL, append_chunk_record, &cut);
-        hash_free(hash);
-        if (cut.count > 0)
-                proto_send_chunk_list(c->channel, cut.bytes, cut.count);
-        return whole;
+        writer_put_bytes(&list->writer, k->hash, MIRROR_HASH_SIZE);
+        if (!list->fixed_blocks)
+                writer_put_u32(&list->writer, k->size);
+        return ++list->count < PROTO_HASHES_MAX || flush_hash_list(list);
+}
+
+static bool send_hash_list(const struct file_sender *c, int fd, uint64_t size, uint32_t block_size)
+{
+        struct hash_list list = {.sender = c, .fixed_blocks = block_size != 0};
+
+        writer_init(&list.writer, list.bytes, sizeof(list.bytes));
+        return chunk_split_file(fd, size, block_size, c->seed, NULL, append_hash, &list) &&
+               flush_hash_list(&list);
 }
 
 void file_sender_handle_request(const struct file_sender *c, uint8_t tag, const struct proto_file_request *g)
 {
         int fd = file_sender_open_file(c->tree, c->snapshots, g);
         uint64_t end = 0;
-        bool whole = fd != -1 && (tag == PROTO_GET_BLOCK_HASHES ? send_block_hashes(c, fd, g->size)
-                                  : tag == PROTO_GET_CHUNK_LIST ? send_chunk_list(c, fd, g->size)
-                                                                : send_file(c, fd, g, &end));
+        bool whole =
+                fd != -1 && (tag == PROTO_GET_BLOCK_HASHES ? send_hash_list(c, fd, g->size, PROTO_BLOCK_SIZE)
+                             : tag == PROTO_GET_CHUNK_LIST ? send_hash_list(c, fd, g->size, 0)
+                             : tag == PROTO_GET_PAGES      ? send_changed_pages(c, fd, g)
+                                                           : send_file(c, fd, g, &end));
 
         if (fd != -1)
                 close(fd);
-        if (whole && tag != PROTO_GET_RANGE)
+        if (whole && tag != PROTO_GET_RANGE && tag != PROTO_GET_PAGES)
                 scrub_record_fetch(g->dir, g->name, g->size);
         if (whole && g->slice_ms)
                 proto_send_slice_end(c->channel, end);

@@ -232,6 +232,7 @@ static int perform_handshake(struct mirror_replica *f)
         error = error ? error : replica_apply_excludes(f, w.exclude);
         if (error || !m->fully_scanned)
                 return error ? error : -EAGAIN;
+        f->supports_patches = w.features & PROTO_PRIMARY_PATCHES;
         f->supports_chunks = w.supports_chunks;
         f->applier.transfers.slice_ms =
                 w.features & PROTO_PRIMARY_SLICES ? choose_slice_ms(m->replica_socket) : 0;

@@ -2,8 +2,6 @@
  * the new version's chunks, and the replica requests only the chunks that its older version lacks. */
 #include "resource/mirror/replica/replica.h"
 
-#include "base/io.h"
-#include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/net/chunk.h"
 
 #include <errno.h>
@@ -12,11 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PIPELINE_REQUESTS_MAX 16 /* maximum number of outstanding requests for ranges of a file */
-/* If more than 1/SHIFT_THRESHOLD_DIVISOR of a file's fixed blocks differ, an insertion may have shifted the
- * data. The file is then compared again by content-defined chunks. */
-#define SHIFT_THRESHOLD_DIVISOR 8
-#define REQUEST_BYTES_MAX       (4 << 20) /* maximum size in bytes of a file range in one request */
+#define PIPELINE_REQUESTS_MAX 16        /* maximum number of outstanding requests for ranges of a file */
+#define REQUEST_BYTES_MAX     (4 << 20) /* maximum size in bytes of a file range in one request */
 
 /* The chunks of the older file, in an open-addressing hash table that is at most half full. */
 struct chunk_table {
@@ -112,8 +107,6 @@ struct chunk_comparison {
         struct mirror_replica *replica;
         const struct queued_change *change;
         struct chunk_table old_chunks;
-        /* for each block of PROTO_BLOCK_SIZE bytes, whether the new file already has it; may be NULL */
-        bool *in_place;
         size_t count, capacity; /* count and capacity of `new_chunks`, the new file's chunks in order */
         struct chunk *new_chunks;
         uint64_t size;   /* total size of the chunks in `new_chunks` */
@@ -154,15 +147,10 @@ static void receive_chunk_hashes(struct chunk_comparison *k)
                 end_chunk_list(k, -ENOTCONN);
         else if (tag == PROTO_FILE_END)
                 end_chunk_list(k, reader_get_u8(&r) != 0 || k->size != k->change->item.size ? -ESTALE : 0);
-        while (!k->list_ended && (tag == PROTO_CHUNK_LIST || tag == PROTO_BLOCK_HASHES) &&
-               reader_remaining(&r) >=
-                       (tag == PROTO_BLOCK_HASHES ? MIRROR_HASH_SIZE : PROTO_CHUNK_RECORD_SIZE)) {
+        while (!k->list_ended && tag == PROTO_CHUNK_LIST && reader_remaining(&r) >= PROTO_CHUNK_RECORD_SIZE) {
                 const uint8_t *hash = reader_get_bytes(&r, MIRROR_HASH_SIZE);
-                uint64_t left = k->change->item.size - k->size;
-                uint32_t size = tag == PROTO_CHUNK_LIST   ? reader_get_u32(&r)
-                                : left < PROTO_BLOCK_SIZE ? (uint32_t)left
-                                                          : PROTO_BLOCK_SIZE;
-                if (size == 0 || size > left)
+                uint32_t size = reader_get_u32(&r);
+                if (size == 0 || size > k->change->item.size - k->size)
                         end_chunk_list(k, -ENOTCONN);
                 else if (!k->error)
                         k->error = add_new_chunk(k, hash, size);
@@ -182,73 +170,6 @@ static bool on_old_chunk(void *user, const struct chunk *c)
         return k->error != -ENOTCONN && add_old_chunk(&k->old_chunks, c);
 }
 
-/* Returns true if the primary has the same block at this offset. Waits for the primary's hash of the
- * block. */
-static bool is_block_same_on_primary(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
-                                     struct chunk *block)
-{
-        size_t i = (size_t)(block->offset / PROTO_BLOCK_SIZE);
-
-        block->zero = sparse_is_all_zero(bytes, block->size);
-        hash_begin(hash);
-        hash_add(hash, bytes, block->size);
-        hash_end(hash, block->hash);
-        while (!k->list_ended && k->count <= i)
-                receive_chunk_hashes(k);
-        return i < k->count && memcmp(k->new_chunks[i].hash, block->hash, MIRROR_HASH_SIZE) == 0;
-}
-
-/* Writes the block to `fd` if it is unchanged, unless `fd` is -1. Zeros stay holes. */
-static int copy_block_if_unchanged(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
-                                   struct chunk *block, int fd)
-{
-        bool unchanged = is_block_same_on_primary(k, hash, bytes, block);
-
-        if (!on_old_chunk(k, block))
-                return -ENOENT;
-        k->in_place[block->offset / PROTO_BLOCK_SIZE] = unchanged;
-        if (!unchanged || fd == -1)
-                return 0;
-        apply_hash_received_data(&k->replica->applier, bytes, block->size, block->offset);
-        return block->zero ? 0 : io_pwrite_all(fd, bytes, block->size, block->offset);
-}
-
-/* Compares the older file block by block, and copies the unchanged blocks in the same pass. Returns -ENOENT
- * if the older file cannot be read. */
-static int copy_unchanged_blocks(struct chunk_comparison *k, int from, int fd)
-{
-        static _Thread_local uint8_t bytes[PROTO_BLOCK_SIZE];
-        struct hasher *hash = hash_new(k->replica->mirror->seed);
-        uint64_t size = k->change->item.size, out = 0;
-        int error = hash ? 0 : -ENOMEM;
-
-        for (uint64_t at = 0; at < size && !error && !k->error; at += PROTO_BLOCK_SIZE) {
-                struct chunk block = {.offset = at,
-                                      .size = size - at < PROTO_BLOCK_SIZE ? (uint32_t)(size - at)
-                                                                           : PROTO_BLOCK_SIZE};
-
-                if (apply_is_stop_requested(&k->replica->applier) ||
-                    pread(from, bytes, block.size, (off_t)at) != (ssize_t)block.size)
-                        error = -ENOENT;
-                else
-                        error = copy_block_if_unchanged(k, hash, bytes, &block, fd);
-                if (fd != -1)
-                        apply_start_writeback(fd, at + block.size, &out);
-        }
-        hash_free(hash);
-        return error;
-}
-
-static bool is_chunk_already_written(const struct chunk_comparison *k, const struct chunk *c)
-{
-        bool all = k->in_place != NULL;
-
-        for (uint64_t i = c->offset / PROTO_BLOCK_SIZE; all && i * PROTO_BLOCK_SIZE < c->offset + c->size;
-             i++)
-                all = k->in_place[i];
-        return all;
-}
-
 /* Lists the ranges that must be written to the new file. `cloned` means that the new file starts as a reflink
  * of the older one. */
 static int list_ranges_to_write(const struct chunk_comparison *k, bool cloned, struct range_list *ret_parts)
@@ -263,7 +184,7 @@ static int list_ranges_to_write(const struct chunk_comparison *k, bool cloned, s
                                 : old->zero                    ? RANGE_SOURCE_ZEROS
                                                                : old->offset;
                 bool there = from == RANGE_SOURCE_ZEROS ? !cloned : cloned && from == new->offset;
-                if (!there && !is_chunk_already_written(k, new))
+                if (!there)
                         error = add_range(ret_parts, new->offset, new->offset + new->size, from);
         }
         return error;
@@ -335,48 +256,6 @@ static int write_ranges(struct mirror_replica *f, const struct queued_change *w,
         return error;
 }
 
-struct delta_transfer {
-        struct mirror_replica *replica;
-        const struct queued_change *change;
-        int base_fd, fd;
-        uint64_t base_size; /* size of `base_fd` */
-        bool cloned;
-        /* for each block of PROTO_BLOCK_SIZE bytes, whether the new file already has it; may be NULL */
-        bool *in_place;
-};
-
-static int split_old_file_into_chunks(struct chunk_comparison *k, int from, uint64_t size)
-{
-        struct hasher *hash = hash_new(k->replica->mirror->seed);
-        bool known = hash && chunk_split_file(from, size, hash, &k->replica->mirror->stop, on_old_chunk, k);
-
-        hash_free(hash);
-        return known ? 0 : -ENOENT; /* If the older file cannot be read, the whole file is transferred. */
-}
-
-/* Finds the differing ranges by comparing fixed blocks (PROTO_GET_BLOCK_HASHES) or content-defined chunks
- * (PROTO_GET_CHUNK_LIST). */
-static int find_changed_ranges(const struct delta_transfer *c, enum proto_tag request,
-                               struct range_list *ret_parts)
-{
-        struct chunk_comparison k = {.replica = c->replica, .change = c->change, .in_place = c->in_place};
-
-        (void)replica_request_file(c->replica, request, c->change, 0, c->change->item.size);
-        (void)channel_flush(c->replica->channel);
-        int error = request == PROTO_GET_BLOCK_HASHES
-                            ? copy_unchanged_blocks(&k, c->base_fd, c->cloned ? -1 : c->fd)
-                            : split_old_file_into_chunks(&k, c->base_fd, c->base_size);
-        while (!k.list_ended)
-                receive_chunk_hashes(&k);
-        error = k.error ? k.error : error;
-        ret_parts->count = 0;
-        if (!error)
-                error = list_ranges_to_write(&k, c->cloned, ret_parts);
-        free(k.old_chunks.chunk);
-        free(k.new_chunks);
-        return error;
-}
-
 static uint64_t count_bytes_to_fetch(const struct range_list *p)
 {
         uint64_t bytes = 0;
@@ -390,32 +269,24 @@ static uint64_t count_bytes_to_fetch(const struct range_list *p)
 int replica_fetch_delta(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                         bool cloned)
 {
-        struct delta_transfer c = {
-                .replica = user, .change = w, .base_fd = from, .fd = fd, .base_size = size, .cloned = cloned};
-        struct applier *copy = &c.replica->applier;
+        struct mirror_replica *f = user;
+        struct chunk_comparison k = {.replica = f, .change = w};
         struct range_list parts = {0};
-        struct stat st;
 
-        if (!c.replica->supports_chunks)
+        if (!f->supports_chunks)
                 return -ENOENT;
-        /* A file with an unchanged size was probably overwritten in place, so try fixed blocks first. Skip
-         * that for a sparse file, because it would read all holes. */
-        if (size == w->item.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2)
-                c.in_place = calloc((size_t)(size / PROTO_BLOCK_SIZE) + 1, sizeof(*c.in_place));
-        int error = c.in_place ? find_changed_ranges(&c, PROTO_GET_BLOCK_HASHES, &parts) : 0;
-        if (!error && (!c.in_place || count_bytes_to_fetch(&parts) > size / SHIFT_THRESHOLD_DIVISOR))
-                error = find_changed_ranges(&c, PROTO_GET_CHUNK_LIST, &parts);
-        /* `copy->hash` covers the first `hashed_bytes` bytes of the new file. If some of those bytes are
-         * about to be rewritten, start the hash over, because it must verify the final content (mirror rule
-         * M12). */
-        if (parts.count > 0 && parts.ranges[0].offset < copy->hashed_bytes) {
-                hash_begin(copy->hash);
-                copy->hashed_bytes = 0;
-        }
-        copy->hash_on_receive = false;
-        if (!error)
-                error = write_ranges(c.replica, w, from, fd, cloned, &parts);
-        free(c.in_place);
+        (void)replica_request_file(f, PROTO_GET_CHUNK_LIST, w, 0, w->item.size);
+        (void)channel_flush(f->channel);
+        bool readable = chunk_split_file(from, size, 0, f->mirror->seed, &f->mirror->stop, on_old_chunk, &k);
+        while (!k.list_ended)
+                receive_chunk_hashes(&k);
+        int error = k.error ? k.error : readable ? list_ranges_to_write(&k, cloned, &parts) : -ENOENT;
+        free(k.old_chunks.chunk);
+        free(k.new_chunks);
+        /* A whole file arrives in slices, and so delays no other file (mirror rule M37). */
+        if (!error && count_bytes_to_fetch(&parts) > w->item.size / 2)
+                error = -ENOENT;
+        error = error ? error : write_ranges(f, w, from, fd, cloned, &parts);
         free(parts.ranges);
         return error;
 }

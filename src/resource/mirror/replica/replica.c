@@ -441,6 +441,7 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
                                                  .source = {.request = request_content,
                                                             .receive = receive_content,
                                                             .fetch_delta = replica_fetch_delta,
+                                                            .fetch_patch = replica_fetch_patch,
                                                             .get_inline = get_inline_content,
                                                             .fetch_slice = replica_fetch_slice,
                                                             .user = f}},

@@ -46,6 +46,7 @@ struct mirror_replica {
         /* when the primary's file list for `comparison_ticket` was processed; 0 if not yet */
         int64_t comparison_ms;
         unsigned rename_count; /* number of renames received; old renames are pruned periodically */
+        bool supports_patches; /* the primary has PROTO_PRIMARY_PATCHES */
         bool supports_chunks;  /* the primary supports PROTO_GET_CHUNK_LIST */
         int64_t caught_up_ms;  /* the replica has every change made up to this time, except new large files */
         int64_t received_ms;   /* the replica has every change that the primary could send at this time */
@@ -124,3 +125,5 @@ void replica_progress_end(struct mirror_replica *f);
  * content_source.fetch_delta (delta.c). */
 int replica_fetch_delta(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                         bool cloned);
+/* Implements content_source.fetch_patch (blocks.c). */
+int replica_fetch_patch(void *user, const struct queued_change *w, struct patch *p);

@@ -61,18 +61,22 @@ void scan_record_replacement(struct scan *l, const struct manifest_row *old, con
 
         if (!l->timeline || old->item.type != ITEM_FILE || old->item.size < APPEND_FILE_SIZE_MIN)
                 return;
+        /* A later write does not hide the replacement from a replica that has not seen it yet. */
+        bool replaced =
+                new &&new->item.type == ITEM_FILE &&
+                (new->inode != old->inode ||
+                 manifest_content_get(l->manifest, CONTENT_REPLACED_NOT_APPENDED, old->item.hash, &c));
         manifest_content_remove(l->manifest, CONTENT_REPLACED_NOT_APPENDED, old->item.hash);
-        if (!new || new->item.type != ITEM_FILE || new->inode == old->inode ||
-            new->item.size <= old->item.size)
+        if (!replaced || new->item.size < APPEND_FILE_SIZE_MIN)
                 return;
         memcpy(c.hash, new->item.hash, MIRROR_HASH_SIZE);
         manifest_content_add(l->manifest, CONTENT_REPLACED_NOT_APPENDED, &c);
 }
 
-bool scan_is_replacement(struct manifest *m, const struct manifest_row *r)
+bool scan_is_replacement(struct manifest *m, const struct manifest_row *r, uint64_t since)
 {
         struct content_record c;
 
         return r->item.type == ITEM_FILE && r->item.size > APPEND_FILE_SIZE_MIN &&
-               manifest_content_get(m, CONTENT_REPLACED_NOT_APPENDED, r->item.hash, &c);
+               manifest_content_get(m, CONTENT_REPLACED_NOT_APPENDED, r->item.hash, &c) && c.version > since;
 }

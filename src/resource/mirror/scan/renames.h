@@ -11,9 +11,8 @@ bool scan_should_defer_rename(struct scan *l, const char *dir, const char *name,
  * If so, may set `l->found_rename` and lower `r->content_version`. To be called before `r` is recorded. */
 void scan_detect_rename(struct scan *l, struct manifest_row *r);
 /* Called when the content of `old` is replaced by `new`, or deleted (`new` is NULL). Updates the manifest's
- * list CONTENT_REPLACED_NOT_APPENDED, from which scan_is_replacement() learns that a file was replaced by a
- * longer one and not appended to. */
+ * list CONTENT_REPLACED_NOT_APPENDED, from which scan_is_replacement() learns that a file was replaced. */
 void scan_record_replacement(struct scan *l, const struct manifest_row *old, const struct manifest_row *new);
-/* Returns true if the file is a new inode that has replaced a shorter file. A replica must then replace its
- * file atomically instead of appending to it, even if the new file begins with the old content. */
-bool scan_is_replacement(struct manifest *m, const struct manifest_row *r);
+/* Returns true if the file is a new inode that has replaced another after the version `since`. A replica must
+ * then replace its file too, instead of changing it in place. */
+bool scan_is_replacement(struct manifest *m, const struct manifest_row *r, uint64_t since);

@@ -264,16 +264,16 @@ enum commit_coverage commit_watch_check(struct commit_watch *w, int dir, int fd,
         read_wal(w, is_linked(w->sidecar[SIDECAR_WAL]) ? &index : NULL);
         now->unseen = w->counted + index.commits - w->seen;
         if (!w->uses_wal)
-                now->unseen += w->journal_counter != -1 ? (uint32_t)w->journal_counter
-                                                        : load_be32(header + 24);
+                now->unseen +=
+                        w->journal_counter != -1 ? (uint32_t)w->journal_counter : load_be32(header + 24);
         /* With locking_mode EXCLUSIVE, SQLite neither closes the journal nor counts the commits. Otherwise it
          * deletes the log after its last write to the database. */
         if (w->foreign_write ||
             (now->ctime != w->accepted.ctime &&
              (w->accepted.journal_open || (db->log_type == SQLITEDB_NO_LOG && now->ctime > w->log_ctime))))
                 return COMMITS_BYPASSED;
-        bool countable = w->events != -1 && (db->log_type != SQLITEDB_WAL ||
-                                             (indexed && is_linked(w->sidecar[SIDECAR_SHM])));
+        bool countable = w->events != -1 &&
+                         (db->log_type != SQLITEDB_WAL || (indexed && is_linked(w->sidecar[SIDECAR_SHM])));
         return countable && now->unseen == w->accepted.unseen ? COMMITS_ALL_SEEN : COMMITS_MISSED;
 }
 

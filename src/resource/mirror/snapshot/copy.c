@@ -165,10 +165,12 @@ static int try_copy_database(struct copy_attempt *a, int64_t waited_ms, struct s
                        (!logged && is_recently_changed(&db->file))))
                 error = -EBUSY;
         if (!error && job->pages) {
-                error = page_tracker_copy(job, db, a->passes > 0);
+                error = has_free_space(a->copy_fd, &db->file) ? page_tracker_copy(job, db, a->passes > 0)
+                                                              : -ENOSPC;
         } else if (!error) {
                 error = copy_once(a, &db->file, logged ? NULL : db);
-                error = error ? error : sqlitedb_apply_log(db, job->fd, &(struct sqlitedb_copy){.fd = a->copy_fd});
+                error = error ? error
+                              : sqlitedb_apply_log(db, job->fd, &(struct sqlitedb_copy){.fd = a->copy_fd});
         }
         sqlitedb_close(ret_state);
         return error;
@@ -195,21 +197,6 @@ static int copy_with_retries(struct copy_attempt *a, struct sqlitedb *ret_state)
         }
 }
 
-/* An empty copy needs no space if the file system has reflinks. */
-static int begin_page_update(struct copy_attempt *a)
-{
-        const struct snapshot_job *job = a->job;
-        bool is_new = !a->filled;
-        struct stat st;
-
-        a->filled = true;
-        if (fstat(job->fd, &st) == -1)
-                return -errno;
-        if (!has_free_space(a->copy_fd, &st) && (!is_new || ioctl(a->copy_fd, FICLONE, job->fd) == -1))
-                return -ENOTSUP;
-        return page_tracker_begin(job->pages, a->copy_fd, is_new, job->current);
-}
-
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state)
 {
         struct copy_attempt a = {.job = job, .filled = *copy != NULL};
@@ -222,9 +209,9 @@ int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct
                 *copy = snapshot_new(a.copy_fd);
         if (!*copy)
                 return -ENOMEM;
-        int error = job->pages ? begin_page_update(&a) : 0;
+        int error = job->pages ? page_tracker_begin(job->pages, a.copy_fd, !a.filled, job->current) : 0;
         error = error ? error : copy_with_retries(&a, ret_state);
-        (*copy)->updatable = a.filled;
+        (*copy)->updatable = a.filled || job->pages;
         if (error || fstat(a.copy_fd, &st) == -1)
                 return error ? error : -errno;
         (*copy)->size = (uint64_t)st.st_size;

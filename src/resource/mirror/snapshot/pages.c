@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define DATABASE_SIZE_MIN (2 << 20)    /* a smaller database is simply read again */
@@ -43,9 +44,17 @@ static uint64_t inode_of(int fd)
         return fstat(fd, &st) == 0 ? st.st_ino : 0;
 }
 
+/* Tracking is optional, so it leaves room for the database to double. */
+static bool has_space(int fd, uint64_t size, unsigned copies)
+{
+        struct statvfs disk;
+
+        return fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize / (copies + 1) >= size;
+}
+
 bool page_tracker_is_possible(int fd, uint64_t size)
 {
-        return size >= DATABASE_SIZE_MIN && tracker_count < TRACKERS_MAX &&
+        return size >= DATABASE_SIZE_MIN && has_space(fd, size, 2) && tracker_count < TRACKERS_MAX &&
                tracked_bytes + size <= TRACKED_BYTES_MAX && sqlitedb_page_size(fd) >= HASH_SEGMENT_SIZE &&
                size % sqlitedb_page_size(fd) == 0;
 }
@@ -102,7 +111,7 @@ void page_tracker_read_events(struct page_tracker *t)
 /* Resizes an array, and fills new elements with the byte `fill`. Returns the old array after a failure. */
 static void *resize_array(void *array, size_t old, size_t new, size_t element, int fill, int *error)
 {
-        char *resized = realloc(array, new * element);
+        char *resized = realloc(array, new *element);
 
         if (!resized) {
                 *error = -ENOMEM;
@@ -125,9 +134,9 @@ static int resize(struct page_tracker *t, uint64_t size)
         t->stale.marked = resize_array(t->stale.marked, old, new, sizeof(bool), false, &error);
         t->copy.written.marked = resize_array(t->copy.written.marked, old, new, sizeof(bool), true, &error);
         t->history.changed_in = resize_array(t->history.changed_in, old, new, sizeof(uint32_t), 0, &error);
-        t->summary = resize_array(t->summary, old, new, page_size / HASH_SEGMENT_SIZE * sizeof(*t->summary), 0,
-                                  &error);
-        t->stale.count = t->copy.written.count = (uint32_t)new;
+        t->summary = resize_array(t->summary, old, new, page_size / HASH_SEGMENT_SIZE * sizeof(*t->summary),
+                                  0, &error);
+        t->stale.count = t->copy.written.count = (uint32_t) new;
         tracked_bytes = total;
         return error;
 }
@@ -148,6 +157,8 @@ int page_tracker_begin(struct page_tracker *t, int copy, bool is_new, const stru
                 return -errno;
         if (h->generation == 0 || (is_unrelated && ioctl(copy, FICLONE, current->fd) == 0))
                 return 0;
+        if (is_unrelated && !has_space(copy, current->size, 1))
+                return -ENOSPC;
         for (uint64_t i = 0; i < t->stale.count && !error; i++)
                 if (is_unrelated || h->changed_in[i] == h->generation) {
                         error = io_pread_all(current->fd, page, h->page_size, i * h->page_size);
@@ -177,8 +188,8 @@ static int read_run(struct page_tracker *t, int from, size_t first, size_t count
 
 static bool needs_reading(const struct page_tracker *t, int from, size_t i)
 {
-        return i < t->stale.count &&
-               (t->copy.written.marked[i] || (from != t->copy.fd && (t->needs_comparison || t->stale.marked[i])));
+        return i < t->stale.count && (t->copy.written.marked[i] ||
+                                      (from != t->copy.fd && (t->needs_comparison || t->stale.marked[i])));
 }
 
 /* If `unchanged` is not NULL, returns -EAGAIN as soon as the database has left that state. */
@@ -192,7 +203,8 @@ static int read_pages(const struct snapshot_job *job, int from, const struct sql
                         n++;
                 if (n == 0)
                         continue;
-                if ((job->stop && atomic_load(job->stop)) || (unchanged && !sqlitedb_is_current(unchanged, from)))
+                if ((job->stop && atomic_load(job->stop)) ||
+                    (unchanged && !sqlitedb_is_current(unchanged, from)))
                         return -EAGAIN;
                 error = read_run(t, from, i, n);
         }
@@ -238,7 +250,8 @@ int page_tracker_copy(const struct snapshot_job *job, const struct sqlitedb *db,
         if (error)
                 return error;
         commit_watch_accept(t->commits);
-        if (db->log_type != SQLITEDB_JOURNAL) /* The transaction that was undone in the copy may yet commit. */
+        if (db->log_type !=
+            SQLITEDB_JOURNAL) /* The transaction that was undone in the copy may yet commit. */
                 memset(t->stale.marked, false, t->stale.count);
         return 0;
 }
@@ -257,7 +270,8 @@ int page_tracker_finish(const struct snapshot_job *job, struct snapshot *s)
         hash_from_summary(t->hasher, t->summary, s->size, last, s->hash);
         memcpy(t->history.hash[++t->history.generation % PAGE_HISTORY_LENGTH], s->hash, MIRROR_HASH_SIZE);
         s->history = t->history;
-        s->history.changed_in = memcpy(changed_in, t->history.changed_in, t->stale.count * sizeof(*changed_in));
+        s->history.changed_in =
+                memcpy(changed_in, t->history.changed_in, t->stale.count * sizeof(*changed_in));
         t->updating = false;
         return 0;
 }

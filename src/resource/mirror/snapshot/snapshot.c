@@ -317,7 +317,8 @@ static struct snapshot_pin *find_pin(const struct snapshot_reader *r, const char
         return pin;
 }
 
-const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, const char *dir, const char *name)
+const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, const char *dir,
+                                            const char *name)
 {
         char path[ITEM_PATH_SIZE];
         const struct snapshot_pin *pin = item_path_join(dir, name, path) ? find_pin(r, path) : NULL;

@@ -131,7 +131,8 @@ void snapshot_reader_pin_announced(struct snapshot_reader *r, const char *dir, c
  * snapshot could be made. */
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name);
 /* Returns the snapshot from which snapshot_reader_open() has answered, or NULL. */
-const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, const char *dir, const char *name);
+const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, const char *dir,
+                                            const char *name);
 
 /* --- copy.c --- */
 
@@ -140,9 +141,9 @@ struct snapshot_job {
         int dir, fd; /* the file is `name` in `dir`, and open as `fd` */
         const char *name;
         bool is_sqlite;
-        struct page_tracker *pages; /* may be NULL */
+        struct page_tracker *pages;     /* may be NULL */
         const struct snapshot *current; /* with `pages`, the last snapshot that it has made */
-        const atomic_bool *stop; /* may be NULL */
+        const atomic_bool *stop;        /* may be NULL */
 };
 
 /* Copies the file consistently into the snapshot `*copy`. On entry, `*copy` is an earlier snapshot to update,

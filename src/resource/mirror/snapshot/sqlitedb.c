@@ -315,7 +315,8 @@ uint32_t sqlitedb_page_size(int fd)
 {
         uint8_t header[FILE_HEADER_SIZE];
 
-        if (read_at(fd, header, sizeof(header), 0) != 1 || memcmp(header, file_magic, sizeof(file_magic)) != 0)
+        if (read_at(fd, header, sizeof(header), 0) != 1 ||
+            memcmp(header, file_magic, sizeof(file_magic)) != 0)
                 return 0;
         /* A stored value of 1 means 65536. */
         uint32_t size = (uint32_t)header[16] << 8 | (uint32_t)header[17] << 16;
@@ -330,7 +331,8 @@ bool sqlitedb_is_truncated(int fd)
         if (read_at(fd, header, sizeof(header), 0) != 1 || fstat(fd, &st) == -1)
                 return false;
         bool count_is_valid = memcmp(header + 24, header + 92, 4) == 0;
-        return count_is_valid && (uint64_t)st.st_size < (uint64_t)load_be32(header + 28) * sqlitedb_page_size(fd);
+        return count_is_valid &&
+               (uint64_t)st.st_size < (uint64_t)load_be32(header + 28) * sqlitedb_page_size(fd);
 }
 
 /* Returns true if a commit is in progress in a database that has no valid journal (as with journal_mode
@@ -525,8 +527,8 @@ static bool merge_log_into_database(int dir, const char *name, int fd)
 
         if (done && db.log_fd != -1)
                 done = db.log_file.st_uid == db.file.st_uid && db.file.st_nlink == 1 &&
-                       sqlitedb_apply_log(&db, fd, &(struct sqlitedb_copy){.fd = fd}) == 0 && apply_file_mtime(fd, sqlitedb_mtime(&db)) == 0 &&
-                       fsync(fd) == 0 &&
+                       sqlitedb_apply_log(&db, fd, &(struct sqlitedb_copy){.fd = fd}) == 0 &&
+                       apply_file_mtime(fd, sqlitedb_mtime(&db)) == 0 && fsync(fd) == 0 &&
                        remove_sidecar(dir, name, db.log_type == SQLITEDB_WAL ? SIDECAR_WAL : SIDECAR_JOURNAL);
         sqlitedb_close(&db);
         return done;

@@ -12,7 +12,7 @@
 
 #include "resource/mirror/manifest/item.h"
 
-#define SQLITEDB_PAGE_SIZE_MAX 65536
+#define SQLITEDB_PAGE_SIZE_MAX   65536
 #define SQLITEDB_LOG_HEADER_SIZE 32
 
 enum { SIDECAR_JOURNAL, SIDECAR_WAL, SIDECAR_SHM, SQLITEDB_SIDECAR_COUNT };
@@ -33,7 +33,7 @@ enum sqlitedb_sidecar_type {
 struct sqlitedb {
         struct stat file, log_file; /* `log_file` is zero if there is no journal or WAL */
         enum sqlitedb_log_type log_type;
-        int log_fd;         /* descriptor of the journal or WAL, or -1 */
+        int log_fd;                               /* descriptor of the journal or WAL, or -1 */
         uint8_t header[SQLITEDB_LOG_HEADER_SIZE]; /* the header of the journal or WAL */
         /* a commit may have partly written the database, and no journal or WAL can repair it */
         bool committing;

@@ -66,18 +66,16 @@ static void holes_are_cut_as_zeros(void **state)
 {
         static uint8_t zeros[1 << 20];
         static struct list sparse, dense;
-        struct hasher *h = hash_new(seed);
         int a = open_file(), b = open_file();
 
         for (off_t at = 0; at < SIZE; at += (off_t)sizeof(zeros))
                 assert_int_equal(pwrite(b, zeros, sizeof(zeros), at), sizeof(zeros));
         write_data(a);
         write_data(b);
-        assert_true(chunk_split_file(a, SIZE, h, NULL, keep, &sparse));
-        assert_true(chunk_split_file(b, SIZE, h, NULL, keep, &dense));
+        assert_true(chunk_split_file(a, SIZE, 0, seed, NULL, keep, &sparse));
+        assert_true(chunk_split_file(b, SIZE, 0, seed, NULL, keep, &dense));
         assert_int_equal(sparse.count, dense.count);
         assert_memory_equal(sparse.chunk, dense.chunk, sizeof(sparse.chunk));
-        hash_free(h);
         close(a);
         close(b);
 }
