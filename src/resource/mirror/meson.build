@@ -29,7 +29,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/deletions.c',
     'trash/store.c', 'trash/requests.c', 'trash/restore.c',
     'trash/trash.c', '../../monitor/check/types/mirror_lag.c',
-    'apply/patch.c', 'replica/blocks.c', 'snapshot/commits.c', 'snapshot/pages.c',
+    'apply/patch.c', 'replica/blocks.c', 'scan/reread.c', 'snapshot/commits.c', 'snapshot/pages.c',
     dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd], include_directories: inc)
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)

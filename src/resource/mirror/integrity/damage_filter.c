@@ -6,6 +6,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/integrity/damage.h"
+#include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/file_events.h"
 #include "resource/mirror/scan/name_history.h"
 
@@ -41,25 +42,31 @@ static bool find_previous_content(void *user, const char *dir, const struct mani
         return !p->published;
 }
 
-/* Returns true if the changed content is certainly damage. A program may rewrite a file and restore its
- * mtime, and only the absence of write events rules that out. */
-static bool is_certain_damage(struct scan *l, int at, const char *name, bool linked)
+bool damage_filter_is_unwritten(struct scan *l, int fd, bool linked)
 {
         const struct busy_file *oldest = busy_files_oldest_pending(l->busy_files);
         int64_t since =
                 oldest && oldest->since_ms < l->changes_since_ms ? oldest->since_ms : l->changes_since_ms;
-        auto_close int fd = tree_open_entry(at, name);
 
-        if (fd < 0)
+        if (!l->file_events)
                 return false;
-        bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
+        if (reread_oldest_change(l) < since)
+                since = reread_oldest_change(l);
         /* Read the queued events, so that the record of writes is current. Their paths go into `event_paths`,
          * not `rescan_paths`, because the changes listed in `rescan_paths` may be older than
          * `changes_since_ms`. */
         file_events_read(l->file_events, l->event_paths);
-        return corrupt &&
-               write_tracker_unwritten_since(file_events_write_tracker(l->file_events), fd,
+        return write_tracker_unwritten_since(file_events_write_tracker(l->file_events), fd,
                                              since - (linked ? HARD_LINK_MARGIN_MS : WRITE_EVENT_MARGIN_MS));
+}
+
+/* Returns true if the changed content is certainly damage. A program may rewrite a file and restore its
+ * mtime, and only the absence of write events rules that out. */
+static bool is_certain_damage(struct scan *l, int at, const char *name, bool linked)
+{
+        auto_close int fd = tree_open_entry(at, name);
+
+        return fd >= 0 && damage_classify(fd) == DAMAGE_CORRUPT && damage_filter_is_unwritten(l, fd, linked);
 }
 
 static bool find_new_damage(struct scan *l, int fd, const char *name, const struct stat *st,

@@ -6,6 +6,9 @@
 
 #include "resource/mirror/scan/scan.h"
 
+/* Returns true if the file events prove that the open file was not written since a scan last recorded it.
+ * `linked` means that it has had several names. */
+bool damage_filter_is_unwritten(struct scan *l, int fd, bool linked);
 /* Checks the item `is` that a scan has read for the regular file `name` in the directory `dir`, which is open
  * as `fd`. If the content is damaged, records the damage and puts the recorded checksum back into `is`.
  * `at_rest` means that the file itself was read, and that no process was writing to it. */

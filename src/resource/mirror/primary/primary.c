@@ -61,7 +61,8 @@ int64_t primary_oldest_unpublished_time(const struct mirror_primary *l)
 {
         const struct busy_file *oldest = busy_files_oldest_pending(l->scan.busy_files);
 
-        return min_time(l->unscanned_ms, oldest ? oldest->since_ms : NOTHING_UNPUBLISHED);
+        return min_time(min_time(l->unscanned_ms, reread_oldest_change(&l->scan)),
+                        oldest ? oldest->since_ms : NOTHING_UNPUBLISHED);
 }
 
 /* Tells the replicas the age of the oldest change that has not been announced to them, which counts toward
@@ -78,6 +79,9 @@ static void report_unpublished_age(struct mirror_primary *l, bool idle)
         if (oldest && oldest->since_ms == since)
                 text_format(why, sizeof(why), "the primary has not read the latest changes to %s yet",
                             oldest->path);
+        else if (reread_oldest_change(&l->scan) == since)
+                text_copy(why, sizeof(why),
+                          "the primary is still examining files whose attributes have changed");
         else if (l->read_error[0])
                 text_format(why, sizeof(why), "on the primary: %s", l->read_error);
         else
@@ -565,6 +569,7 @@ void primary_role_end(struct mirror_primary *l)
         mirror_server_stop(m->server, "has stopped sending files; this replica reconnects automatically");
         primary_finish_flush(l, true);
         snapshot_discard_all(&l->scan);
+        reread_end(&l->scan);
         /* Move the paths that still need scanning to `m->dirty_paths`, where the next primary or replica
          * thread finds them. */
         path_set_move(&l->scan.rescan_paths, &m->dirty_paths);

@@ -202,7 +202,6 @@ static enum content_result read_stable_file(struct scan *l, int fd, uint64_t see
                                             int64_t *ret_ctime)
 {
         struct stat before, after;
-        uint64_t n = 0;
 
         if (tree_stat(l->tree, fd, "", &before) == -1)
                 return CONTENT_ERROR;
@@ -222,7 +221,8 @@ static enum content_result read_stable_file(struct scan *l, int fd, uint64_t see
         bool written =
                 writer == WRITER_PRESENT &&
                 clock_now_ns(CLOCK_REALTIME) - item_timespec_ns(&before.st_ctim) < WRITE_DURATION_MAX_NS;
-        int error = hash_file(l, fd, i->size, i->hash, &n);
+        uint64_t n = i->size;
+        int error = reread_get_hash(l, &before, i->hash) ? 0 : hash_file(l, fd, i->size, i->hash, &n);
         if (error && error != -ECANCELED) {
                 errno = -error;
                 return CONTENT_ERROR;

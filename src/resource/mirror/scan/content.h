@@ -53,3 +53,17 @@ enum content_result content_read_without_snapshot(struct scan *l, int file, cons
  * caller must free the item's `extra`. */
 enum content_result content_read_file(struct scan *l, int fd, const char *dir, const char *name,
                                       uint64_t seen, struct item *ret_item, int64_t *ret_ctime);
+
+/* --- reread.c --- */
+
+/* Returns true if the changed file has been queued, and must not be read now. */
+bool reread_postpone(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
+                     const struct stat *st);
+/* Returns a path set entry that must be scanned now. Each scan ends by calling this until it returns NULL. */
+char *reread_next(struct scan *l);
+/* Returns true if the hash of the file with the status `st` is already known. */
+bool reread_get_hash(const struct scan *l, const struct stat *st, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
+/* The queued changes were made after the returned time, which is INT64_MAX if there are none. */
+int64_t reread_oldest_change(const struct scan *l);
+/* Moves the queue to `l->rescan_paths`. */
+void reread_end(struct scan *l);

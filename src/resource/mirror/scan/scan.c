@@ -472,6 +472,8 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 path_set_add_name(&l->busy_paths, dir, name);
                 return false;
         }
+        if (old && reread_postpone(l, dir, name, old, &st))
+                return false;
         switch (read_entry_filtering_damage(l, fd, dir, name, old, &st, &is, &ctime)) {
         case CONTENT_ACTIVE_VM_IMAGE:
                 path_set_add_name(&l->busy_paths, dir, name);
@@ -664,6 +666,12 @@ void scan_dirty_paths(struct scan *l, struct path_set *marks)
                         n++;
                 scan_paths_in_directory(l, marks->dir + i, n, verified);
         }
+        int64_t since = l->changes_since_ms;
+        if (reread_oldest_change(l) < since)
+                l->changes_since_ms = reread_oldest_change(l);
+        for (char *next; (next = reread_next(l));)
+                scan_paths_in_directory(l, &next, 1, verified);
+        l->changes_since_ms = since;
         queue_remaining_hard_links(l);
         l->rescan_paths.needs_full_scan |= marks->needs_full_scan;
         path_set_clear(marks);

@@ -14,6 +14,21 @@
 
 #include <stdatomic.h>
 
+/* The files of which probably only the attributes have changed (reread.c). */
+struct reread_queue {
+        struct path_set files, dirs;
+        char *current; /* the entry that is next, or NULL */
+        bool is_due;   /* `current` is being scanned */
+        int64_t since_ms;
+        uint64_t spent; /* the part of its budget that the running scan has used */
+        struct reread_progress {
+                uint64_t inode, hashed;
+                int64_t ctime;
+                unsigned starts;
+                uint8_t hash[MIRROR_HASH_SIZE]; /* of the first `hashed` bytes */
+        } progress;
+};
+
 struct scan {
         const struct mirror_tree *tree;
         struct manifest *manifest;
@@ -45,6 +60,7 @@ struct scan {
 
         const struct exclude_patterns *exclude; /* may be NULL */
         struct inner_mounts mounts;
+        struct reread_queue reread;
         /* a full scan has checked the extended attributes of unchanged files, so later scans need not */
         bool attributes_reviewed;
         struct busy_files *busy_files;
