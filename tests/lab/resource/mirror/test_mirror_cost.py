@@ -1,5 +1,8 @@
 """What a change writes on the replica's disk, and what a power cut leaves of a change in place."""
+import ctypes
 import os
+import resource
+import signal
 import time
 
 import pytest
@@ -20,10 +23,14 @@ for i in range(300):
 """
 
 
+def io_counter(s, node, name):
+    with open("/proc/%d/io" % s.c.machine(node).pids("haven-mirror")[0], encoding="ascii") as f:
+        return int(dict(line.split(": ") for line in f)[name])
+
+
 def written(s):
     """The bytes that haven-mirror has written on the replica, including its manifest."""
-    with open("/proc/%d/io" % s.c.machine("beta").pids("haven-mirror")[0], encoding="ascii") as f:
-        return int(dict(line.split(": ") for line in f)["wchar"])
+    return io_counter(s, "beta", "wchar")
 
 
 def cost(s, script):
@@ -58,3 +65,103 @@ def test_appends_renames_and_attributes_copy_no_content(cluster, fs):
     assert os.path.getsize(primary) > 17 * MIB
     assert s.sh("beta", "stat -c '%i %h' access.log.1").split() == [inodes.split()[0], "1"]
     assert not s.quarantined("beta")
+
+
+OVERWRITE = """python3 -Sc 'import os
+fd = os.open("image", os.O_WRONLY)
+for offset in (1 << 20, 30 << 20):
+    os.pwrite(fd, os.urandom(4096), offset)'"""
+
+
+def change(s, script):
+    """Waits for the replica without opening its files, because a reader would make it copy them."""
+    s.sh("alpha", script)
+    s.wait_replicated("alpha", time.monotonic())
+
+
+def sql(name, script):
+    return """python3 -Sc 'import sqlite3; db = sqlite3.connect("%s"); db.executescript("%s"); db.close()'\n""" % (name, script)
+
+
+def create_database(name, mode):
+    return sql(name, "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 16000) "
+               "SELECT randomblob(1000) AS note FROM n; PRAGMA journal_mode = " + mode)
+
+
+def commit(name):
+    return sql(name, "UPDATE t SET note = randomblob(1000) WHERE rowid = 7000; INSERT INTO t VALUES(randomblob(5000))")
+
+
+@pytest.mark.parametrize("fs", ["ext4", "xfs"])
+def test_commits_cost_their_pages_and_survive_a_power_cut(cluster, fs):
+    s = Site(cluster, fs=fs, settings="loss = 5m")
+    commits = commit("journal.db") + commit("wal.db")
+    change(s, create_database("journal.db", "DELETE") + create_database("wal.db", "WAL"))
+    for _ in range(3):  # The primary makes its snapshots.
+        change(s, commits)
+    before = written(s), io_counter(s, "alpha", "rchar")
+    for _ in range(3):
+        change(s, commits)
+    assert written(s) - before[0] < 3 * MIB
+    assert io_counter(s, "alpha", "rchar") - before[1] < 8 * MIB
+
+    files = s.files("alpha")
+    s.c.power_cut_all()
+    s.c.power_on("beta", start=False)
+    assert s.files("beta") == files
+
+
+def test_a_patch_that_a_power_cut_interrupts_is_undone(cluster):
+    s = Site(cluster, settings="loss = 5m")
+    beta = s.c.machine("beta")
+    change(s, "head -c 31M /dev/urandom >image")
+    before = written(s)
+    change(s, OVERWRITE)
+    assert written(s) - before < MIB
+    old = s.wait_alike("alpha")
+
+    # The limit kills haven-mirror between the two blocks, and a stopped haven-core cannot restart it.
+    mirror = beta.pids("haven-mirror")
+    resource.prlimit(mirror[0], resource.RLIMIT_CORE, (0, 0))
+    resource.prlimit(mirror[0], resource.RLIMIT_FSIZE, (20 * MIB, 20 * MIB))
+    beta.kill([s.c["beta"].pid("supervisor"), s.c["beta"].pid("core")], signal.SIGSTOP)
+    primary = s.c.machine("alpha").pids("haven-mirror")
+    s.c.machine("alpha").kill(primary, signal.SIGSTOP)
+    s.sh("alpha", OVERWRITE + "; sync -f .")
+    s.c.machine("alpha").kill(primary, signal.SIGCONT)
+    new = s.files("alpha")
+    wait_for(lambda: not beta.pids("haven-mirror"), PATIENCE, "haven-mirror ends during the patch")
+    with open(beta.path(WWW + "/image"), "rb") as f:  # The first block reaches the disk, but nothing else that is unsynced.
+        assert ctypes.CDLL(None).sync_file_range(f.fileno(), ctypes.c_int64(0), ctypes.c_int64(0), 7) == 0
+    s.c.power_cut_all()
+
+    s.c.power_on("beta", start=False)
+    assert s.files("beta") not in (old, new)
+    s.c["beta"].start()
+    wait_for(lambda: s.files("beta") == old, PATIENCE, "beta restores the old file without a primary", 0.3)
+    s.c.power_on("alpha")
+    assert s.wait_alike("alpha") == new
+    assert not s.quarantined("beta")
+
+
+def test_a_new_file_passes_a_touch(cluster):
+    s = Site(cluster, settings="loss = 5m")
+    change(s, "truncate -s 2G film")
+    change(s, "touch film; echo paid >order")
+    order, film = (os.stat(s.c.machine("beta").path(WWW + name)) for name in ("/order", "/film"))
+    assert order.st_ctime_ns < film.st_ctime_ns
+    assert film.st_mtime_ns == os.stat(s.c.machine("alpha").path(WWW + "/film")).st_mtime_ns
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_commits_and_overwrites_beside_the_previous_release(cluster):
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")})
+    s.sh("alpha", create_database("shop.db", "WAL") + "head -c 31M /dev/urandom >image")
+    s.wait_alike("alpha")
+    for primary, replica in [("alpha", "beta"), ("beta", "alpha")]:
+        if primary != "alpha":
+            s.c.move_when_fit("site", primary)
+        for _ in range(3):
+            s.sh(primary, commit("shop.db") + OVERWRITE)
+            s.wait_alike(primary)
+        assert not s.quarantined(replica)

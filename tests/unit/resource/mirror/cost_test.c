@@ -1,7 +1,6 @@
-/* The cost of a change follows its size (M25, M26). These tests count bytes and database steps, not time. */
+/* The cost of a change follows its size (M25, M26, M40, M42). These tests count bytes and database steps, not time. */
 #include "scene.h"
 
-#include "base/file.h"
 #include "base/text.h"
 #include "resource/mirror/manifest/manifest_internal.h"
 #include "resource/mirror/scan/append_watch.h"
@@ -13,20 +12,6 @@
 
 #define MIB      (1 << 20)
 #define OVERHEAD (64 << 10) /* bytes of one update, mostly for the manifest */
-
-struct cost {
-        uint64_t read, written;
-};
-
-/* Of this thread, which plays the replicas and the primary's scans. Other threads send the files. */
-static struct cost cost_since(struct cost before)
-{
-        char text[512] = "";
-
-        assert_true(file_read("/proc/thread-self/io", text, sizeof(text) - 1) > 0);
-        return (struct cost){.read = strtoull(strstr(text, "rchar:") + 6, NULL, 10) - before.read,
-                             .written = strtoull(strstr(text, "wchar:") + 6, NULL, 10) - before.written};
-}
 
 static void expect_same(int node)
 {
@@ -153,6 +138,135 @@ static void unchanged_blocks_are_read_and_written_once(void **state)
         cost = replicate("dd if=/dev/urandom of=a/image bs=100K seek=21 count=20 conv=notrunc status=none");
         assert_in_range(cost.written, 0, 8 * MIB);
         replicate("dd if=a/image of=a/image bs=64K skip=1 seek=70 count=2 conv=notrunc status=none");
+}
+
+#define OVERWRITE                                                                                            \
+        "for at in 3 900; do dd if=/dev/urandom of=a/image bs=4K seek=$at count=1 conv=notrunc status=none; done"
+
+static void an_overwrite_writes_only_the_changed_blocks(void **state)
+{
+        begin_with("head -c 6000001 /dev/urandom >a/image");
+        assert_in_range(replicate(OVERWRITE).written, 0, 2 * OVERHEAD);
+        assert_in_range(replicate(OVERWRITE "; seq 999 >>a/image; chmod 600 a/image").written, 0,
+                        2 * OVERHEAD);
+        assert_in_range(replicate(OVERWRITE "; truncate -s -5000 a/image").written, 0, 2 * OVERHEAD);
+        assert_in_range(replicate("fallocate -p -o 60K -l 8K a/image").written, 0, 2 * OVERHEAD);
+        assert_in_range(replicate(OVERWRITE "; truncate -s +9000 a/image").written, 0, 2 * OVERHEAD);
+        sh(1, "test -z \"$(find ../.haven/tree -type f)\"");
+        replicate("ln a/image b/image");
+        replicate(OVERWRITE);
+}
+
+static void a_patch_spares_readers_and_hard_links(void **state)
+{
+        char text[300];
+
+        begin_with("head -c 4M /dev/urandom >a/image");
+        text_format(text, sizeof(text), "%s/a/image", p.node[1].path);
+        int fd = open(text, O_RDONLY | O_CLOEXEC);
+        sh(1, "cp a/image ../old");
+        replicate(OVERWRITE);
+        text_format(text, sizeof(text), "cmp ../old /proc/%d/fd/%d", (int)getpid(), fd);
+        sh(1, text);
+        assert_in_range(replicate(OVERWRITE).written, 0, 2 * OVERHEAD);
+        close(fd);
+
+        sh(1, "cp a/image ../old; ln a/image ../backup");
+        play_level(&p);
+        replicate(OVERWRITE);
+        sh(1, "cmp ../old ../backup");
+}
+
+static void a_patch_spares_a_local_change(void **state)
+{
+        begin_with("head -c 4M /dev/urandom >a/image");
+        sh(1, "echo precious | dd of=a/image conv=notrunc status=none");
+        sh(0, OVERWRITE);
+        play_level(&p);
+        assert_true(is_aside(1, "precious"));
+}
+
+static void a_patch_spares_a_file_that_may_have_been_moved(void **state)
+{
+        begin_with("(echo precious; head -c 4M /dev/urandom) >a/image");
+        sh(0, "mv a/image b; cp b/image a; echo replaced | dd of=a/image conv=notrunc status=none");
+        look_into("a");
+        sh(0, OVERWRITE);
+        look_into("a");
+        follow();
+        sh(1, "grep -q replaced a/image");
+        play_lead(&p, 1);
+        assert_true(is_aside(1, "precious"));
+}
+
+static void a_patch_with_unpublished_content_is_refused(void **state)
+{
+        begin_with("head -c 4M /dev/urandom >a/image");
+        sh(0, "cp a/image ../old; " OVERWRITE);
+        play_look(&p);
+        sh(0, OVERWRITE);
+        assert_false(play_follow(&p, 1));
+        sh(1, "cmp a/image ../../0/old");
+}
+
+/* The patch is a stored format. This one changes "one\n" into "One\nmore". */
+static void recover_patch(const char *found, const char *expected)
+{
+        char text[800];
+
+        play_crash(&p, 1);
+        text_format(text, sizeof(text),
+                    "printf '%s' >a/x; python3 -S -c \"import os, struct; os.write(1, "
+                    "struct.pack('<4Q4096s256s', os.stat('a/x').st_ino, 4, 8, 5 * 10**9, b'a', b'x') + "
+                    "struct.pack('<2Q4096s4096s', 0, 1, b'o', b'O') + "
+                    "struct.pack('<2Q4096s4096s', 4, 4, b'', b'more'))\" >../.haven/tree/new/patch",
+                    found);
+        sh(1, text);
+        play_lead(&p, 1);
+        text_format(text, sizeof(text), "printf '%s' | cmp - a/x; test ! -e ../.haven/tree/new/patch",
+                    expected);
+        sh(1, text);
+}
+
+static void an_interrupted_patch_is_undone(void **state)
+{
+        recover_patch("One\n", "one\n");
+        recover_patch("one\nmore", "one\n");
+        sh(1, "test $(stat -c %Y a/x) = 5");
+        recover_patch("One\nmore", "One\nmore");
+        recover_patch("One\nedit", "One\nedit");
+}
+
+static void a_new_file_passes_changes_of_attributes(void **state)
+{
+        static const char *const changes[] = {"chown -R 7 a; echo 1 >b/y", "touch a/*; echo 2 >b/y",
+                                              "touch -r a/image ../time; " OVERWRITE
+                                              "; touch -r ../time a/image; echo 3 >b/y"};
+
+        begin_with("truncate -s 60M a/image; for i in $(seq 300); do echo $i >a/$i; done");
+        for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+                sh(0, changes[i]);
+                path_set_add_dir(&p.node[0].m.dirty_paths, "b");
+                look_into("a");
+                follow();
+                sh(1, "cmp b/y ../../0/tree/b/y; state() { stat -c '%u %y' $1; cksum <$1; };"
+                      "test \"$(state a/image)\" != \"$(state ../../0/tree/a/image)\"");
+                replicate("true");
+        }
+}
+
+static void postponed_attributes_count_as_lag_and_hide_no_write(void **state)
+{
+        sh(0, "head -c 40M /dev/urandom >a/image");
+        p.watches = true;
+        play_lead(&p, 0);
+        play_level(&p);
+        sh(0, "touch -r a/image ../time; " OVERWRITE "; touch -r ../time a/image");
+        int64_t changed = mirror_now_ms();
+        look_into("a");
+        assert_true(primary_oldest_unpublished_time(&p.node[0].lead) <= changed);
+        replicate("true");
+        assert_true(primary_oldest_unpublished_time(&p.node[0].lead) > changed);
 }
 
 static void a_file_that_has_not_only_grown_is_replaced(void **state)
@@ -350,6 +464,14 @@ int main(int argc, char **argv)
                 TEST(the_primary_reads_only_what_was_appended),
                 TEST(changed_blocks_and_shifted_content_arrive),
                 TEST(unchanged_blocks_are_read_and_written_once),
+                TEST(an_overwrite_writes_only_the_changed_blocks),
+                TEST(a_patch_spares_readers_and_hard_links),
+                TEST(a_patch_spares_a_local_change),
+                TEST(a_patch_spares_a_file_that_may_have_been_moved),
+                TEST(a_patch_with_unpublished_content_is_refused),
+                TEST(an_interrupted_patch_is_undone),
+                TEST(a_new_file_passes_changes_of_attributes),
+                TEST(postponed_attributes_count_as_lag_and_hide_no_write),
                 TEST(a_file_that_has_not_only_grown_is_replaced),
                 TEST(a_longer_file_that_is_renamed_into_place_is_not_appended),
                 TEST(a_backup_by_hard_link_is_not_changed),

@@ -1,9 +1,11 @@
 #include "scene.h"
 
+#include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -69,4 +71,13 @@ bool scene_choose(int argc, char **argv)
         if (argc > 1)
                 cmocka_set_test_filter(argv[1]);
         return geteuid() == 0;
+}
+
+struct cost cost_since(struct cost before)
+{
+        char text[512] = "";
+
+        assert_true(file_read("/proc/thread-self/io", text, sizeof(text) - 1) > 0);
+        return (struct cost){.read = strtoull(strstr(text, "rchar:") + 6, NULL, 10) - before.read,
+                             .written = strtoull(strstr(text, "wchar:") + 6, NULL, 10) - before.written};
 }

@@ -28,3 +28,10 @@ int scene_end(void **state);
 
 /* A name on the command line is that of the only test to play. False: it takes root to give files to others. */
 bool scene_choose(int argc, char **argv);
+
+struct cost {
+        uint64_t read, written;
+};
+
+/* Of this thread, which plays the replicas and the primary's scans. Other threads send the files. */
+struct cost cost_since(struct cost before);

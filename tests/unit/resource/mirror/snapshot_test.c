@@ -1,4 +1,4 @@
-/* SQLite databases and other files that change continuously arrive in a consistent state (M23, M24). */
+/* SQLite databases and other files that change continuously arrive in a consistent state (M23, M24, M41). */
 #include "scene.h"
 
 #include "base/text.h"
@@ -12,6 +12,7 @@
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/fanotify.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -32,11 +33,15 @@ static struct {
 
 static void app_start(int node)
 {
-        static const char program[] = "import sqlite3, sys\n"
-                                      "db = sqlite3.connect(sys.argv[1], isolation_level=None, timeout=0)\n"
-                                      "for line in sys.stdin:\n"
-                                      "    db.execute(line).fetchall()\n"
-                                      "    print(flush=True)\n";
+        static const char program[] =
+                "import sqlite3, sys\n"
+                "db = sqlite3.connect(sys.argv[1], isolation_level=None, timeout=0)\n"
+                "for line in sys.stdin:\n"
+                "    if line.startswith('-- reopen'):\n"
+                "        db.close()\n"
+                "        db = sqlite3.connect(sys.argv[1], isolation_level=None, timeout=0)\n"
+                "    db.execute(line).fetchall()\n"
+                "    print(flush=True)\n";
         char path[300];
         int ends[2];
 
@@ -391,6 +396,138 @@ static void sidecar_files_are_listed_and_a_cleared_journal_is_never_removed(void
         assert_nothing_quarantined(0);
 }
 
+#define REOPEN         "-- reopen\n"
+#define SMALL_COMMIT   "UPDATE t SET n = n + 1 WHERE rowid = (SELECT 1 + sum(n) * 37 % 300 FROM t)\n"
+#define GROWING_COMMIT "INSERT INTO big VALUES(randomblob(9000))\n"
+
+/* Creates a database that is large enough for its pages to be tracked. */
+static void begin_large_database(const char *settings)
+{
+        app_start(0);
+        app_run(settings);
+        app_run(FILL "CREATE TABLE big AS SELECT randomblob(12000) AS b FROM t\n");
+        for (int i = 0; i < 3; i++) {
+                app_run(SMALL_COMMIT);
+                replicate();
+        }
+        assert_non_null(snapshots_find(primary()->snapshots, "a/shop.db")->pages);
+}
+
+/* Replicates to node 1, whose file must equal the one that SQLite recovers from the primary's files. Returns the
+ * cost of both nodes. */
+static struct cost replicate_exactly(void)
+{
+        struct cost before = cost_since((struct cost){0});
+        char path[300];
+        sqlite3 *db;
+
+        publish();
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
+        struct cost cost = cost_since(before);
+        sh(0, "rm -f ../shop.db*; cp a/shop.db* ..");
+        text_format(path, sizeof(path), "%s/../shop.db", p.node[0].path);
+        assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+        assert_int_equal(sqlite3_exec(db, "PRAGMA synchronous = OFF; SELECT * FROM t", NULL, NULL, NULL),
+                         SQLITE_OK);
+        sqlite3_close(db);
+        sh(0, "cmp ../shop.db ../../1/tree/a/shop.db");
+        return cost;
+}
+
+static void expect_cheap(const char *statements)
+{
+        int events = fanotify_init(FAN_CLASS_NOTIF, O_RDONLY);
+
+        if (events == -1)
+                skip();
+        close(events);
+        app_run(statements);
+        struct cost cost = replicate_exactly();
+        assert_in_range(cost.read, 0, 1 << 20);
+        assert_in_range(cost.written, 0, 1 << 20);
+}
+
+static void commits_with_a_journal_cost_their_pages(void **state)
+{
+        begin_large_database("");
+        assert_true(play_follow(&p, 2));
+        expect_cheap(SMALL_COMMIT);
+        expect_cheap(SMALL_COMMIT GROWING_COMMIT REOPEN SMALL_COMMIT);
+        expect_cheap("DELETE FROM big WHERE rowid < 4\n");
+        expect_cheap(GROWING_COMMIT); /* reuses free pages */
+        expect_cheap("BEGIN\n" SMALL_COMMIT "ROLLBACK\n" SMALL_COMMIT);
+        struct cost before = cost_since((struct cost){0});
+        assert_int_equal(replica_pull_changes(&p.node[2].follow), 0);
+        assert_in_range(cost_since(before).read, 0, 1 << 20);
+        sh(2, "cmp a/shop.db ../../0/shop.db");
+}
+
+static void commits_in_a_wal_cost_their_pages(void **state)
+{
+        begin_large_database("PRAGMA journal_mode = WAL\nPRAGMA wal_autocheckpoint = 0\n");
+        expect_cheap(SMALL_COMMIT GROWING_COMMIT);
+        expect_cheap(SMALL_COMMIT "PRAGMA wal_checkpoint\n" SMALL_COMMIT);
+        expect_cheap(SMALL_COMMIT REOPEN);
+        expect_cheap(SMALL_COMMIT REOPEN "SELECT * FROM t\n" REOPEN GROWING_COMMIT REOPEN);
+        expect_cheap(SMALL_COMMIT REOPEN SMALL_COMMIT);
+}
+
+static void a_backup_that_is_copied_over_a_database_arrives(void **state)
+{
+        begin_large_database("PRAGMA journal_mode = WAL\n");
+        app_run(REOPEN);
+        sh(0, "cp a/shop.db ../backup");
+        for (int i = 0; i < 2; i++) {
+                app_run("UPDATE t SET n = 5\n" REOPEN);
+                replicate_exactly();
+                sh(0, "cp ../backup a/shop.db");
+                app_run(i ? SMALL_COMMIT : "");
+                replicate_exactly();
+        }
+}
+
+/* HAVEN_SEED selects another sequence. */
+static void random_transactions_arrive_exactly(void **state)
+{
+        static const char *const modes[] = {
+                "PRAGMA journal_mode = DELETE\n",
+                "PRAGMA journal_mode = WAL\nPRAGMA wal_autocheckpoint = 20\nPRAGMA journal_size_limit = 50000\n",
+                "PRAGMA journal_mode = TRUNCATE\n",
+                "PRAGMA locking_mode = EXCLUSIVE\nPRAGMA journal_mode = WAL\n",
+                "PRAGMA journal_mode = PERSIST\n",
+                "PRAGMA locking_mode = EXCLUSIVE\n"};
+        static const char *const steps[] = {SMALL_COMMIT,
+                                            GROWING_COMMIT,
+                                            REOPEN,
+                                            "DELETE FROM big WHERE rowid = (SELECT min(rowid) FROM big)\n",
+                                            "BEGIN\n" GROWING_COMMIT "UPDATE t SET n = 0\nROLLBACK\n",
+                                            "PRAGMA wal_checkpoint(TRUNCATE)\n",
+                                            "PRAGMA incremental_vacuum\n"};
+        const char *chosen = getenv("HAVEN_SEED");
+        unsigned seed = chosen ? (unsigned)strtoul(chosen, NULL, 10) : 1;
+
+        begin_large_database(seed % 2 ? "PRAGMA page_size = 1024\nPRAGMA auto_vacuum = INCREMENTAL\n" : "");
+        for (size_t round = 0; round < 8 * ARRAY_SIZE(modes); round++) {
+                app_run(round % 8 == 0 ? REOPEN : "");
+                app_run("PRAGMA synchronous = OFF\nPRAGMA cache_size = 10\nPRAGMA secure_delete = OFF\n");
+                app_run(modes[round / 8]);
+                for (int n = rand_r(&seed) % 5; n >= 0; n--)
+                        app_run(steps[(size_t)rand_r(&seed) % ARRAY_SIZE(steps)]);
+                bool unfinished = rand_r(&seed) % 3 == 0;
+                app_run(unfinished ? "BEGIN\n" GROWING_COMMIT "UPDATE t SET n = n + 1\n" : "");
+                replicate_exactly();
+                app_run(unfinished ? "COMMIT\n" : "");
+        }
+        app_run(REOPEN "PRAGMA page_size = 65536\nVACUUM\n");
+        for (int i = 0; i < 3; i++) {
+                app_run(SMALL_COMMIT);
+                replicate_exactly();
+        }
+        play_level(&p); /* Node 2 verifies the hash from the summary. */
+        assert_nothing_quarantined(1);
+}
+
 static struct mirror_reboot_check reboot_after(const char *damage)
 {
         struct node *n = &p.node[0];
@@ -491,6 +628,10 @@ int main(int argc, char **argv)
                 CASE(a_former_primary_quarantines_a_foreign_file_beside_a_database),
                 CASE(a_foreign_file_that_sqlite_overwrites_is_withdrawn),
                 CASE(sidecar_files_are_listed_and_a_cleared_journal_is_never_removed),
+                CASE(commits_with_a_journal_cost_their_pages),
+                CASE(commits_in_a_wal_cost_their_pages),
+                CASE(a_backup_that_is_copied_over_a_database_arrives),
+                CASE(random_transactions_arrive_exactly),
                 CASE(a_wal_that_has_survived_a_reboot_is_no_loss),
                 CASE(a_wal_that_a_reboot_has_shortened_is_a_loss),
                 CASE(a_file_that_is_rewritten_in_place_arrives),
