@@ -35,14 +35,16 @@ struct commit_watch {
         pid_t wal_users[64]; /* processes that have closed the WAL, indexed by their lowest bits */
         bool uses_wal;
         int64_t log_ctime; /* the last change, which may be the deletion, of a log with a commit */
-        uint32_t seen;     /* commits found in the logs */
+        uint32_t seen;     /* commits found in the WALs */
         uint32_t counted;  /* commits according to the earlier -shm files */
         /* the commit counter in the header page of the last journal, or -1 if it lacked that page */
         int64_t journal_counter;
         bool foreign_write; /* the database may have been written without a log */
         /* as of the last commit_watch_check(), and as of the last one that was accepted */
         struct commit_balance {
-                uint32_t unseen;
+                uint32_t unseen; /* commits that were counted, but not found in a WAL */
+                /* the header's commit counter, or -2 in WAL mode; each journal that begins there advances it */
+                int64_t counter;
                 int64_t ctime;
                 bool journal_open; /* a journal existed, and has not been closed since */
         } checked, accepted;
@@ -185,6 +187,22 @@ static bool has_suffix(const char *name, const char *database, const char *suffi
                (!name[end] || strcmp(name + end, " (deleted)") == 0);
 }
 
+static bool is_linked(int fd)
+{
+        struct stat st;
+
+        return fstat(fd, &st) == 0 && st.st_nlink > 0;
+}
+
+/* A journal that SQLite does not delete may already belong to a later transaction. */
+static void handle_closed_journal(struct commit_watch *w, int fd)
+{
+        w->foreign_write |= is_linked(fd) || w->uses_wal;
+        w->accepted.journal_open = false;
+        read_journal(w, fd);
+        w->accepted.counter += w->journal_counter == w->accepted.counter;
+}
+
 static void handle_closed_file(struct commit_watch *w, int fd, pid_t pid)
 {
         pid_t *wal_user = &w->wal_users[(size_t)pid % ARRAY_SIZE(w->wal_users)];
@@ -199,11 +217,8 @@ static void handle_closed_file(struct commit_watch *w, int fd, pid_t pid)
                 switch_sidecar(w, kind, fd);
                 if (kind == SIDECAR_WAL)
                         *wal_user = pid;
-                if (kind == SIDECAR_JOURNAL) {
-                        read_journal(w, fd);
-                        w->seen += w->journal_counter != -1;
-                        w->accepted.journal_open = false;
-                }
+                if (kind == SIDECAR_JOURNAL)
+                        handle_closed_journal(w, fd);
         }
 }
 
@@ -221,13 +236,6 @@ void commit_watch_read_events(struct commit_watch *w)
                 handle_closed_file(w, event.fd, event.pid);
                 cleanup_close(&event.fd);
         }
-}
-
-static bool is_linked(int fd)
-{
-        struct stat st;
-
-        return fstat(fd, &st) == 0 && st.st_nlink > 0;
 }
 
 /* Processes the closed files, and then those that SQLite still has open. Returns true if a journal exists. */
@@ -263,9 +271,9 @@ enum commit_coverage commit_watch_check(struct commit_watch *w, int dir, int fd,
         bool indexed = read_wal_index(w, &index);
         read_wal(w, is_linked(w->sidecar[SIDECAR_WAL]) ? &index : NULL);
         now->unseen = w->counted + index.commits - w->seen;
-        if (!w->uses_wal)
-                now->unseen +=
-                        w->journal_counter != -1 ? (uint32_t)w->journal_counter : load_be32(header + 24);
+        now->counter = w->uses_wal                ? -2
+                       : w->journal_counter != -1 ? w->journal_counter
+                                                  : (int64_t)load_be32(header + 24);
         /* With locking_mode EXCLUSIVE, SQLite neither closes the journal nor counts the commits. Otherwise it
          * deletes the log after its last write to the database. */
         if (w->foreign_write ||
@@ -274,7 +282,9 @@ enum commit_coverage commit_watch_check(struct commit_watch *w, int dir, int fd,
                 return COMMITS_BYPASSED;
         bool countable = w->events != -1 &&
                          (db->log_type != SQLITEDB_WAL || (indexed && is_linked(w->sidecar[SIDECAR_SHM])));
-        return countable && now->unseen == w->accepted.unseen ? COMMITS_ALL_SEEN : COMMITS_MISSED;
+        return countable && now->unseen == w->accepted.unseen && now->counter == w->accepted.counter
+                       ? COMMITS_ALL_SEEN
+                       : COMMITS_MISSED;
 }
 
 void commit_watch_accept(struct commit_watch *w)

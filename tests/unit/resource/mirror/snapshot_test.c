@@ -64,7 +64,7 @@ static void app_run(const char *statements)
 {
         char done;
 
-        assert_true(dprintf(app.socket, "%s", statements) > 0);
+        assert_true(dprintf(app.socket, "%s", statements) >= 0);
         for (const char *at = statements; *at; at++)
                 if (*at == '\n')
                         assert_int_equal(read(app.socket, &done, 1), 1);
@@ -405,12 +405,13 @@ static void begin_large_database(const char *settings)
 {
         app_start(0);
         app_run(settings);
-        app_run(FILL "CREATE TABLE big AS SELECT randomblob(12000) AS b FROM t\n");
+        app_run(FILL "CREATE TABLE big AS SELECT randomblob(12000) AS b FROM t\nPRAGMA wal_checkpoint\n");
         for (int i = 0; i < 3; i++) {
                 app_run(SMALL_COMMIT);
                 replicate();
         }
         assert_non_null(snapshots_find(primary()->snapshots, "a/shop.db")->pages);
+        assert_true(play_follow(&p, 2)); /* releases the snapshot */
 }
 
 /* Replicates to node 1, whose file must equal the one that SQLite recovers from the primary's files. Returns the
@@ -451,7 +452,6 @@ static void expect_cheap(const char *statements)
 static void commits_with_a_journal_cost_their_pages(void **state)
 {
         begin_large_database("");
-        assert_true(play_follow(&p, 2));
         expect_cheap(SMALL_COMMIT);
         expect_cheap(SMALL_COMMIT GROWING_COMMIT REOPEN SMALL_COMMIT);
         expect_cheap("DELETE FROM big WHERE rowid < 4\n");
