@@ -47,6 +47,7 @@
 #define TOMBSTONES_MAX 100000
 
 #define FIRST_FULL_SCAN_DELAY_MS   1000 /* lets the services start and the replicas connect after a promotion */
+#define BUSY_REPLICA_VERSIONS      256 /* a replica with so many changes to apply is busy (mirror rule M42) */
 #define SNAPSHOT_SWEEP_INTERVAL_MS 200 /* ms between two checks of the files that change continuously */
 
 /* the first scan cannot tell when a change was made, so the replication lag assumes this age, in ms */
@@ -165,6 +166,17 @@ static void rescan_to_confirm_renames(struct mirror_primary *l)
         k->defer_renames = k->found_rename = false;
 }
 
+static bool are_replicas_busy(const struct mirror_primary *l)
+{
+        struct connected_replica replicas[SERVER_REPLICAS_MAX];
+        size_t count = mirror_server_get_replicas(l->mirror->server, replicas);
+
+        for (size_t i = 0; i < count; i++)
+                if (replicas[i].attempted_version + BUSY_REPLICA_VERSIONS > l->scan.version)
+                        return false;
+        return count > 0;
+}
+
 /* Scans the paths that are queued as changed. If `l->skip_deferred` is set, the paths that an earlier scan
  * postponed are left out. Returns false if no path was queued. */
 static bool scan_changed_paths_once(struct mirror_primary *l)
@@ -197,6 +209,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         uint64_t put_off = k->deferred, errors = k->errors;
         k->deferred = k->errors = 0;
         manifest_begin(m->manifest);
+        reread_renew_budget(k, k->reread.spent > 0 && are_replicas_busy(l));
         busy_files_scan_begin(k->busy_files, deferred);
         scan_dirty_paths(k, &marks);
         rescan_to_confirm_renames(l);

@@ -59,6 +59,8 @@ enum content_result content_read_file(struct scan *l, int fd, const char *dir, c
 /* Returns true if the changed file has been queued, and must not be read now. */
 bool reread_postpone(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
                      const struct stat *st);
+/* Lets the next scan examine more such files. Busy replicas would apply them before any newer change. */
+void reread_renew_budget(struct scan *l, bool replicas_are_busy);
 /* Returns a path set entry that must be scanned now. Each scan ends by calling this until it returns NULL. */
 char *reread_next(struct scan *l);
 /* Returns true if the hash of the file with the status `st` is already known. */

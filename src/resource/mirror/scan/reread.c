@@ -11,7 +11,8 @@
 #include <string.h>
 
 #define SCAN_BUDGET_BYTES (16 << 20)  /* what one scan reads of such files */
-#define FILE_COST_BYTES   (128 << 10) /* added for each file, so that the replicas can keep up too */
+#define FILE_COST_BYTES   (128 << 10) /* added for each file */
+#define REPLICA_WAIT_MS   500         /* the longest time for which busy replicas suspend the work */
 #define QUEUED_FILES_MAX  100000      /* of further files, only the directories are remembered */
 #define RESTARTS_MAX      3           /* a file that changes more often is read at once */
 #define SETTLE_NS         20000000    /* two ticks of the slowest timestamp clock (mirror rule M4) */
@@ -48,6 +49,16 @@ bool reread_postpone(struct scan *l, const char *dir, const char *name, const st
         else
                 path_set_add_dir(&q->dirs, dir);
         return !q->files.needs_full_scan && !q->dirs.needs_full_scan;
+}
+
+void reread_renew_budget(struct scan *l, bool replicas_are_busy)
+{
+        int64_t now = clock_now_ms(CLOCK_MONOTONIC);
+
+        if (replicas_are_busy && now - l->reread.renewed_ms < REPLICA_WAIT_MS)
+                return;
+        l->reread.spent = 0;
+        l->reread.renewed_ms = now;
 }
 
 int64_t reread_oldest_change(const struct scan *l)
@@ -126,7 +137,7 @@ char *reread_next(struct scan *l)
                 q->progress = (struct reread_progress){0};
         }
         q->is_due = q->current && (l->has_waiters || q->spent < SCAN_BUDGET_BYTES) && prepare_current(l);
-        q->spent = q->is_due ? q->spent + FILE_COST_BYTES : 0;
+        q->spent += q->is_due ? FILE_COST_BYTES : 0;
         if (!q->current)
                 reread_end(l);
         else if (!q->is_due) /* Make another scan follow. */
@@ -150,5 +161,5 @@ void reread_end(struct scan *l)
         path_set_move(&q->files, &l->rescan_paths);
         path_set_move(&q->dirs, &l->rescan_paths);
         free(q->current);
-        *q = (struct reread_queue){0};
+        q->current = NULL;
 }

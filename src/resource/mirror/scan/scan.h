@@ -20,7 +20,8 @@ struct reread_queue {
         char *current; /* the entry that is next, or NULL */
         bool is_due;   /* `current` is being scanned */
         int64_t since_ms;
-        uint64_t spent; /* the part of its budget that the running scan has used */
+        uint64_t spent; /* the part of the budget that was used since `renewed_ms` */
+        int64_t renewed_ms;
         struct reread_progress {
                 uint64_t inode, hashed;
                 int64_t ctime;

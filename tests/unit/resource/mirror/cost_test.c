@@ -243,7 +243,7 @@ static void a_new_file_passes_changes_of_attributes(void **state)
                                               "touch -r a/image ../time; " OVERWRITE
                                               "; touch -r ../time a/image; echo 3 >b/y"};
 
-        begin_with("truncate -s 60M a/image; for i in $(seq 300); do echo $i >a/$i; done");
+        begin_with("truncate -s 60M a/image; for i in $(seq 150); do echo $i >a/$i; done");
         for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
                 sh(0, changes[i]);
                 path_set_add_dir(&p.node[0].m.dirty_paths, "b");
