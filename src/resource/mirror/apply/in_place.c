@@ -5,6 +5,7 @@
  * disk before the data, and is removed after the data is on disk. */
 #include "resource/mirror/apply/in_place.h"
 
+#include "base/cleanup.h"
 #include "base/io.h"
 #include "base/text.h"
 #include "resource/mirror/apply/rename.h"
@@ -102,13 +103,12 @@ static enum update_plan plan_same_name_update(struct applier *c, const struct qu
         if (!same && (r->item.size < APPEND_FILE_SIZE_MIN || r->item.size >= w->item.size ||
                       r->item.size < w->item.size / 4))
                 return UPDATE_NONE;
-        int fd = apply_open_if_unchanged(c, w->dir, r);
+        auto_close int fd = apply_open_if_unchanged(c, w->dir, r);
         if (fd < 0)
                 return UPDATE_NONE;
         bool usable = fstat(fd, &st) == 0 && (uint64_t)st.st_size == r->item.size &&
                       (!same || can_update_in_place(c, w, fd));
         bool is_database = sqlitedb_page_size(fd) != 0; /* A commit never only appends. */
-        close(fd);
         if (!usable)
                 return UPDATE_NONE;
         u->old_size = r->item.size;
@@ -342,7 +342,7 @@ int in_place_apply_update(struct applier *c, const struct queued_change *w, uint
                           struct in_place_update *u)
 {
         bool appends = u->old_size < w->item.size;
-        int fd = open_file_to_update(c, w, number, u, appends ? O_WRONLY : O_RDONLY);
+        auto_close int fd = open_file_to_update(c, w, number, u, appends ? O_WRONLY : O_RDONLY);
 
         if (fd == -ESTALE)
                 u->file.ctime = 0;
@@ -353,7 +353,6 @@ int in_place_apply_update(struct applier *c, const struct queued_change *w, uint
                 (void)sync_file_range(fd, (off_t)u->old_size, 0, SYNC_FILE_RANGE_WRITE);
         error = error ? error : in_place_set_attributes(fd, &w->item);
         refresh_ctime(c, fd, u);
-        close(fd);
         return error;
 }
 
@@ -428,12 +427,11 @@ void in_place_recover_append(const struct applier *c, const char *name)
         int64_t from = strtoll(name + sizeof(UNDO_RECORD_PREFIX), &at, 10);
         int64_t to = strtoll(at, &at, 10);
         int64_t mtime = strtoll(at, &at, 10);
-        int fd = *at == ' ' ? open_at(c->tree->work_fd[WORK_DIR_STAGING], name, O_WRONLY) : -1;
+        auto_close int fd = *at == ' ' ? open_at(c->tree->work_fd[WORK_DIR_STAGING], name, O_WRONLY) : -1;
         if (fd < 0)
                 return;
         /* Undo the append only if the file's size is within the range that this append could have
          * produced. */
         if (fstat(fd, &st) == 0 && from > 0 && st.st_size > from && st.st_size <= to)
                 (void)undo_append(fd, (uint64_t)from, mtime);
-        close(fd);
 }

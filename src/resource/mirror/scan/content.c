@@ -2,6 +2,7 @@
  * changing (mirror rule M4). */
 #include "resource/mirror/scan/content.h"
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
@@ -42,7 +43,7 @@ static bool has_fine_timestamps;
  * fine-grained timestamps on most file systems. */
 bool content_detect_fine_timestamps(int dir)
 {
-        int fd = openat(dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+        auto_close int fd = openat(dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
         struct stat a, b;
         int passed = 0;
 
@@ -50,8 +51,6 @@ bool content_detect_fine_timestamps(int dir)
                write(fd, "x", 1) == 1 && fstat(fd, &b) == 0 &&
                item_timespec_ns(&a.st_ctim) != item_timespec_ns(&b.st_ctim))
                 passed++;
-        if (fd != -1)
-                close(fd);
         has_fine_timestamps = passed == TIMESTAMP_TEST_COUNT;
         return has_fine_timestamps;
 }
@@ -265,24 +264,20 @@ void content_readahead(int fd, const char *name)
 
         if (fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG(st.st_mode) || st.st_size == 0)
                 return;
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
         if (file == -1)
                 return;
         (void)posix_fadvise(file, 0, READAHEAD_BYTES, POSIX_FADV_WILLNEED);
-        close(file);
 }
 
 bool content_starts_with(struct scan *l, int fd, const char *name, const struct item *with)
 {
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t n = 0;
-        bool begins = file != -1 && hash_file(l, file, with->size, hash, &n) == 0 && n == with->size &&
-                      memcmp(hash, with->hash, MIRROR_HASH_SIZE) == 0;
 
-        if (file != -1)
-                close(file);
-        return begins;
+        return file != -1 && hash_file(l, file, with->size, hash, &n) == 0 && n == with->size &&
+               memcmp(hash, with->hash, MIRROR_HASH_SIZE) == 0;
 }
 
 static enum content_result report_read_error(struct scan *l, const char *dir, const char *name)
@@ -332,7 +327,7 @@ enum content_result content_read_without_snapshot(struct scan *l, int file, cons
 enum content_result content_read_file(struct scan *l, int fd, const char *dir, const char *name,
                                       uint64_t seen, struct item *ret_item, int64_t *ret_ctime)
 {
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         /* O_NOATIME is refused for another user's file unless this process is root. */
@@ -344,7 +339,6 @@ enum content_result content_read_file(struct scan *l, int fd, const char *dir, c
          * that local writes to it are detected and replaced by the primary's version. */
         if (l->timeline && detect_active_vm_image(file)) {
                 busy_files_start_cooldown(l->busy_files, dir, name, now, 0);
-                close(file);
                 return CONTENT_ACTIVE_VM_IMAGE;
         }
         struct snapshot_target target = {
@@ -356,6 +350,5 @@ enum content_result content_read_file(struct scan *l, int fd, const char *dir, c
                 attributes_report_unreplicated_fd(file, dir, name);
         if (r == CONTENT_ERROR)
                 report_read_error(l, dir, name);
-        close(file);
         return r;
 }

@@ -2,6 +2,7 @@
  * (mirror rules M23, M24). */
 #include "resource/mirror/snapshot/scan.h"
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
@@ -75,14 +76,12 @@ static int open_file(int dir_fd, const char *name)
 
 static int read_file_state_by_name(int dir_fd, const char *name, struct sqlitedb *ret_state)
 {
-        int fd = open_file(dir_fd, name);
+        auto_close int fd = open_file(dir_fd, name);
 
         *ret_state = (struct sqlitedb){.log_fd = -1};
         if (fd == -1)
                 return -errno;
-        int error = read_file_state(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
-        close(fd);
-        return error;
+        return read_file_state(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
 }
 
 /* --- Taking a snapshot --- */
@@ -464,7 +463,7 @@ bool snapshot_source_has_changed(struct scan *l, int dir_fd, const char *dir, co
 
 bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manifest_row *r)
 {
-        int fd = dir_fd >= 0 && r->item.type == ITEM_FILE ? open_file(dir_fd, r->name) : -1;
+        auto_close int fd = dir_fd >= 0 && r->item.type == ITEM_FILE ? open_file(dir_fd, r->name) : -1;
         struct snapshot_job job = {
                 .tree = l->tree, .dir = dir_fd, .fd = fd, .name = r->name, .is_sqlite = true};
         struct snapshot *s = NULL;
@@ -479,7 +478,6 @@ bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manife
                        (copy_and_hash(l, &job, &s, &state) == 0 &&
                         memcmp(s->hash, r->item.hash, MIRROR_HASH_SIZE) == 0));
         snapshot_release(s);
-        close(fd);
         return intact;
 }
 
@@ -495,10 +493,8 @@ static void free_snapshot_if_unneeded(void *user, struct snapshot_file *f)
                 return;
         f->used_ms = mirror_now_ms();
         const char *name = item_path_split(f->path, dir);
-        int dir_fd = tree_open_directory(l->tree, dir);
+        auto_close int dir_fd = tree_open_directory(l->tree, dir);
         int error = dir_fd < 0 ? dir_fd : read_file_state_by_name(dir_fd, name, &state);
-        if (dir_fd >= 0)
-                close(dir_fd);
         bool gone = error == -ENOENT || error == -ENOTDIR || error == -ELOOP ||
                     (!error && !S_ISREG(state.file.st_mode));
         bool same = !error && f->current && !f->read_failed && is_source_unchanged(f, &state);

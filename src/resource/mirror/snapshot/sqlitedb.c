@@ -2,6 +2,7 @@
  * to apply a WAL or rollback journal (mirror rule M24). */
 #include "resource/mirror/snapshot/sqlitedb.h"
 
+#include "base/cleanup.h"
 #include "base/io.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
@@ -280,10 +281,9 @@ bool sqlitedb_has_log(int dir, const char *database, size_t suffix)
 {
         uint8_t header[WAL_HEADER_SIZE];
         struct stat st;
-        int fd = suffix <= SIDECAR_WAL ? open_journal_or_wal(dir, database, suffix, &st, header) : -ENOENT;
+        auto_close int fd =
+                suffix <= SIDECAR_WAL ? open_journal_or_wal(dir, database, suffix, &st, header) : -ENOENT;
 
-        if (fd >= 0)
-                close(fd);
         return fd != -ENOENT;
 }
 
@@ -475,14 +475,12 @@ static enum sqlitedb_sidecar_type classify_sidecar_content(int fd, size_t sideca
 static enum sqlitedb_sidecar_type classify_sidecar_file(int dir, const char *name, size_t sidecar)
 {
         struct stat st = {0};
-        int fd = open_regular(dir, name, O_RDONLY, &st);
+        auto_close int fd = open_regular(dir, name, O_RDONLY, &st);
 
         if (fd < 0)
                 return fd == -ENOENT && (!st.st_mode || S_ISREG(st.st_mode)) ? SQLITEDB_ABSENT
                                                                              : SQLITEDB_UNRELATED;
-        enum sqlitedb_sidecar_type type = classify_sidecar_content(fd, sidecar, st.st_size);
-        close(fd);
-        return type;
+        return classify_sidecar_content(fd, sidecar, st.st_size);
 }
 
 enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
@@ -499,11 +497,10 @@ enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
         if (sidecar == SQLITEDB_SIDECAR_COUNT)
                 return SQLITEDB_UNRELATED;
         text_format(ret_database, ITEM_NAME_SIZE, "%.*s", (int)(suffix - name), name);
-        int fd = open_regular(dir, ret_database, O_RDONLY, &st);
+        auto_close int fd = open_regular(dir, ret_database, O_RDONLY, &st);
         if (fd < 0)
                 return SQLITEDB_UNRELATED;
         bool is_database = sqlitedb_is_database(dir, ret_database, fd);
-        close(fd);
         return is_database ? classify_sidecar_file(dir, name, sidecar) : SQLITEDB_UNRELATED;
 }
 
