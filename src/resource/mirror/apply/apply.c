@@ -467,7 +467,7 @@ static bool limit_position_by_vanished_file(void *user, const struct content_rec
 {
         struct position_context *r = user;
 
-        if (!in_place_was_appended_to(r->applier, k->hash) && !apply_has_local_content(r->applier, k->hash))
+        if (!in_place_was_updated(r->applier, k->hash) && !apply_has_local_content(r->applier, k->hash))
                 apply_cap_position_for_vanished(&r->position, k->origin);
         return true;
 }

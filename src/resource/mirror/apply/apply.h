@@ -150,8 +150,8 @@ struct applier {
 
         struct rename_state renames;
         unsigned spool_count; /* appends that are buffered in memory (in_place.c) */
-        /* the hashes that files had before this replica recently appended to them */
-        uint8_t appended_hashes[1024][MIRROR_HASH_SIZE];
+        /* the hashes that files had before this replica recently changed them in place */
+        uint8_t updated_hashes[1024][MIRROR_HASH_SIZE];
         bool hash_on_receive;  /* received data is hashed as it arrives (stage.c) */
         uint64_t hashed_bytes; /* bytes of the current file that were hashed as they arrived */
 

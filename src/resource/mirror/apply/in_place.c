@@ -361,14 +361,19 @@ static bool undo_append(int fd, uint64_t size, int64_t mtime)
         return ftruncate(fd, (off_t)size) == 0 && apply_file_mtime(fd, mtime) == 0 && fsync(fd) == 0;
 }
 
-static uint8_t *appended_hash_slot(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE])
+static uint8_t *updated_hash_slot(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        return (uint8_t *)c->appended_hashes[(hash[0] << 8 | hash[1]) % ARRAY_SIZE(c->appended_hashes)];
+        return (uint8_t *)c->updated_hashes[(hash[0] << 8 | hash[1]) % ARRAY_SIZE(c->updated_hashes)];
 }
 
-bool in_place_was_appended_to(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE])
+void in_place_record_update(struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        return memcmp(appended_hash_slot(c, hash), hash, MIRROR_HASH_SIZE) == 0;
+        memcpy(updated_hash_slot(c, hash), hash, MIRROR_HASH_SIZE);
+}
+
+bool in_place_was_updated(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE])
+{
+        return memcmp(updated_hash_slot(c, hash), hash, MIRROR_HASH_SIZE) == 0;
 }
 
 /* Completes or undoes an append. If neither succeeds, the undo record stays for in_place_recover_append(). */
@@ -396,7 +401,7 @@ static int end_append(struct applier *c, const struct queued_change *w, uint64_t
                 refresh_ctime(c, fd, u);
         close(fd);
         if (!error)
-                memcpy(appended_hash_slot(c, u->hash), u->hash, MIRROR_HASH_SIZE);
+                in_place_record_update(c, u->hash);
         return error;
 }
 

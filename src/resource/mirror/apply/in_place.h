@@ -50,9 +50,10 @@ int in_place_finish_update(struct applier *c, const struct queued_change *w, uin
 /* Undoes an append that a crash has interrupted, if `name` in the staging directory is the undo record of an
  * append. */
 void in_place_recover_append(const struct applier *c, const char *name);
-/* Returns true if this replica has recently appended to a file that had the content `hash`. That content then
- * still exists, as the beginning of the longer file. */
-bool in_place_was_appended_to(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
+/* The replica remembers the contents that it has recently changed in place. It has a newer version of the same
+ * file, so such a content does not limit its position while it is out of sight (mirror rule M6). */
+void in_place_record_update(struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
+bool in_place_was_updated(const struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Sets the attributes of a file that applications can already access. */
 int in_place_set_attributes(int fd, const struct item *is);
 

@@ -270,6 +270,8 @@ int patch_apply(struct applier *c, const struct queued_change *w, uint64_t numbe
         if (patch == -1 || !manifest_get(c->manifest, w->dir, w->name, &old))
                 return -ESTALE;
         int result = has_reflinks(work, patch) ? 0 : overwrite_file(c, w, &old, patch, name, ret_file);
+        if (result == UPDATE_IN_PLACE)
+                in_place_record_update(c, old.item.hash);
         if (result == 0)
                 result = stage_patched_copy(c, w, &old, patch, number);
         manifest_row_destroy(&old);

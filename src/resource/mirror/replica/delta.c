@@ -2,6 +2,7 @@
  * the new version's chunks, and the replica requests only the chunks that its older version lacks. */
 #include "resource/mirror/replica/replica.h"
 
+#include "base/array.h"
 #include "resource/mirror/net/chunk.h"
 
 #include <errno.h>
@@ -89,14 +90,8 @@ static int add_range(struct range_list *p, uint64_t offset, uint64_t end, uint64
                 last->end = end;
                 return 0;
         }
-        if (p->count == p->capacity) {
-                size_t capacity = p->capacity ? 2 * p->capacity : 64;
-                struct delta_range *more = realloc(p->ranges, capacity * sizeof(*more));
-                if (!more)
-                        return -ENOMEM;
-                p->ranges = more;
-                p->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(p->ranges, p->capacity, p->count + 1))
+                return -ENOMEM;
         p->ranges[p->count++] = (struct delta_range){.offset = offset, .end = end, .source = from};
         return 0;
 }
@@ -117,14 +112,8 @@ struct chunk_comparison {
 static int add_new_chunk(struct chunk_comparison *k, const uint8_t hash[static MIRROR_HASH_SIZE],
                          uint32_t size)
 {
-        if (k->count == k->capacity) {
-                size_t capacity = k->capacity ? 2 * k->capacity : 1024;
-                struct chunk *more = realloc(k->new_chunks, capacity * sizeof(*more));
-                if (!more)
-                        return -ENOMEM;
-                k->new_chunks = more;
-                k->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(k->new_chunks, k->capacity, k->count + 1))
+                return -ENOMEM;
         struct chunk *c = &k->new_chunks[k->count++];
         *c = (struct chunk){.offset = k->size, .size = size};
         memcpy(c->hash, hash, MIRROR_HASH_SIZE);

@@ -33,7 +33,8 @@ bool reread_postpone(struct scan *l, const char *dir, const char *name, const st
         struct reread_queue *q = &l->reread;
         char path[ITEM_PATH_SIZE];
 
-        if (!l->timeline || l->has_waiters || l->is_initial || !seems_unwritten(old, st) ||
+        if (!l->timeline || l->has_waiters || l->is_initial ||
+            item_timespec_ns(&st->st_ctim) < l->promoted_ns || !seems_unwritten(old, st) ||
             !item_path_join(dir, name, path))
                 return false;
         if (q->current && strcmp(q->current, dir) == 0 && strcmp(path_set_entry_name(q->current), name) == 0)
