@@ -37,6 +37,9 @@ bool reread_postpone(struct scan *l, const char *dir, const char *name, const st
             item_timespec_ns(&st->st_ctim) < l->promoted_ns || !seems_unwritten(old, st) ||
             !item_path_join(dir, name, path))
                 return false;
+        /* A replica links a new name only if the old one is published with it. Further names cost no reading. */
+        if (old->item.hard_link_id ? old->item.size <= FILE_COST_BYTES : st->st_nlink > 1)
+                return false;
         if (q->current && strcmp(q->current, dir) == 0 && strcmp(path_set_entry_name(q->current), name) == 0)
                 return !q->is_due;
         if (q->spent + old->item.size + FILE_COST_BYTES <= SCAN_BUDGET_BYTES / 2) {

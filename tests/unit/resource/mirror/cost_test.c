@@ -237,6 +237,25 @@ static void an_interrupted_patch_is_undone(void **state)
         recover_patch("One\nedit", "One\nedit");
 }
 
+static void the_recorded_request_for_pages_is_understood(void **state)
+{
+        static const char sample[] =
+                "\0\1a\0\2db\0\0\0\0\0\x20\0\0\0\0\0\0\0\0\0\0hash of the old.hash of the new.";
+        struct proto_file_request g;
+        struct reader r;
+
+        for (size_t n = 0; n < sizeof(sample); n++) {
+                reader_init(&r, sample, n);
+                proto_decode_pages_request(&r, &g);
+                assert_int_equal(r.failed, n < sizeof(sample) - 1);
+        }
+        assert_int_equal(PROTO_GET_PAGES, 24);
+        assert_string_equal(g.name, "db");
+        assert_int_equal(g.size, 2 * MIB);
+        assert_memory_equal(g.old_hash, "hash of the old.", MIRROR_HASH_SIZE);
+        assert_memory_equal(g.new_hash, "hash of the new.", MIRROR_HASH_SIZE);
+}
+
 static void a_new_file_passes_changes_of_attributes(void **state)
 {
         static const char *const changes[] = {"chown -R 7 a; echo 1 >b/y", "touch a/*; echo 2 >b/y",
@@ -470,6 +489,7 @@ int main(int argc, char **argv)
                 TEST(a_patch_spares_a_file_that_may_have_been_moved),
                 TEST(a_patch_with_unpublished_content_is_refused),
                 TEST(an_interrupted_patch_is_undone),
+                TEST(the_recorded_request_for_pages_is_understood),
                 TEST(a_new_file_passes_changes_of_attributes),
                 TEST(postponed_attributes_count_as_lag_and_hide_no_write),
                 TEST(a_file_that_has_not_only_grown_is_replaced),
