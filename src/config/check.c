@@ -16,31 +16,9 @@
 #define REASON_SIZE 256
 
 static const char *const check_type_names[CHECK_TYPE_COUNT] = {
-        [CHECK_TCP] = "tcp",
-        [CHECK_HTTP] = "http",
-        [CHECK_ICMP] = "icmp",
-        [CHECK_TLS] = "tls",
-        [CHECK_DNS] = "dns",
-        [CHECK_COMMAND] = "command",
-        [CHECK_FILE] = "file",
-        [CHECK_HEARTBEAT] = "heartbeat",
-        [CHECK_DISK] = "disk",
-        [CHECK_LOAD] = "load",
-        [CHECK_PROCESS] = "process",
-        [CHECK_FTP] = "ftp",
-        [CHECK_SMTP] = "smtp",
-        [CHECK_IMAP] = "imap",
-        [CHECK_POP3] = "pop3",
-        [CHECK_LDAP] = "ldap",
-        [CHECK_REDIS] = "redis",
-        [CHECK_POSTGRESQL] = "postgresql",
-        [CHECK_MYSQL] = "mysql",
-        [CHECK_TRAP] = "trap",
-        [CHECK_SIP] = "sip",
-        [CHECK_RADIUS] = "radius",
-        [CHECK_INTERFACE] = "interface",
-        [CHECK_MIRROR] = "mirror",
-        [CHECK_SYSTEMD] = "systemd",
+#define CHECK_TYPE(constant, name, ...) #name,
+#include "config/check_list.def"
+#undef CHECK_TYPE
 };
 
 const char *config_check_type_name(enum check_type kind)
@@ -76,15 +54,15 @@ bool config_check_type_is_supported(enum check_type kind)
 static const struct config_setting *const *settings_for_type(enum check_type kind)
 {
         static const struct config_setting *found[CHECK_TYPE_COUNT][SECTION_SETTINGS_MAX + 1];
-        const struct config_setting **to = found[kind];
+        const struct config_setting **to = found[kind], *setting;
         size_t n = 0;
 
         if (to[0])
                 return to;
-        for (size_t i = 0; i < schema_check_setting_count; i++)
-                if (schema_setting_applies_to(&schema_check_settings[i], "check", check_type_names[kind])) {
+        for (size_t i = 0; (setting = schema_check_setting_at(i)); i++)
+                if (schema_setting_applies_to(setting, "check", check_type_names[kind])) {
                         assert(n < SECTION_SETTINGS_MAX);
-                        to[n++] = &schema_check_settings[i];
+                        to[n++] = setting;
                 }
         return to;
 }
@@ -303,6 +281,20 @@ static void format_http_target(const struct config_check *c, char text[static CH
         text[CHECK_TARGET_SIZE - 1] = '\0';
 }
 
+static bool format_target_setting(const struct config_check *c, char text[static CHECK_TARGET_SIZE])
+{
+        struct setting_target from = {.object = (void *)c};
+
+        for (const struct config_setting *const *each = settings_for_type(c->type); *each; each++)
+                if ((*each)->names_target) {
+                        const char *value = *SETTING_FIELD(char *, *each, &from);
+                        snprintf(text, CHECK_TARGET_SIZE, "%s %s", check_type_names[c->type],
+                                 value ? value : "");
+                        return true;
+                }
+        return false;
+}
+
 /* Writes the description for those check types whose target is not an address and port, for example a URL or
  * a file. Returns false, without writing anything, for all other types. */
 static bool format_non_address_target(const struct config_check *c, char text[static CHECK_TARGET_SIZE])
@@ -314,31 +306,15 @@ static bool format_non_address_target(const struct config_check *c, char text[st
                 return c->socket != NULL;
         case CHECK_HTTP: format_http_target(c, text); return true;
         case CHECK_COMMAND: format_command_target(&c->command, text); return true;
-        case CHECK_FILE:
-                snprintf(text, CHECK_TARGET_SIZE, "file %s", c->file.path ? c->file.path : "");
-                return true;
-        case CHECK_HEARTBEAT:
-                snprintf(text, CHECK_TARGET_SIZE, "heartbeat %s", c->heartbeat.path ? c->heartbeat.path : "");
-                return true;
-        case CHECK_DISK:
-                snprintf(text, CHECK_TARGET_SIZE, "disk %s", c->disk.path ? c->disk.path : "");
-                return true;
         case CHECK_LOAD: snprintf(text, CHECK_TARGET_SIZE, "load"); return true;
         case CHECK_TRAP:
                 snprintf(text, CHECK_TARGET_SIZE, "trap %s:%s", c->trap.group ? c->trap.group : "",
                          c->trap.service ? c->trap.service : "");
                 return true;
-        case CHECK_PROCESS:
-                snprintf(text, CHECK_TARGET_SIZE, "process %s", c->process.program ? c->process.program : "");
-                return true;
         case CHECK_SYSTEMD:
                 snprintf(text, CHECK_TARGET_SIZE, "unit %s", c->systemd.unit ? c->systemd.unit : "");
                 return true;
-        case CHECK_INTERFACE:
-                snprintf(text, CHECK_TARGET_SIZE, "interface %s",
-                         c->interface.device ? c->interface.device : "");
-                return true;
-        default: return false;
+        default: return format_target_setting(c, text);
         }
 }
 

@@ -1,9 +1,5 @@
 /* The configuration of one health check: its timing, its target, and the options of its type. haven-core
- * encodes this definition and sends it to haven-checker.
- *
- * To add a type of check, add a value to enum check_type, a struct for its options to the union, its settings
- * to schema/check.c, a case to config_check_format_target(), and a probe (monitor/check/probe.h). Each option
- * is one row in schema/check.c, which drives parsing, printing, comparison and encoding. */
+ * encodes this definition and sends it to haven-checker. check_list.def lists the types. */
 #pragma once
 
 #include "base/instant.h"
@@ -22,33 +18,11 @@ struct config_location {
 };
 
 enum check_type {
-        CHECK_TCP,
-        CHECK_HTTP,
-        CHECK_ICMP,
-        CHECK_TLS,
-        CHECK_DNS,
-        CHECK_COMMAND,
-        CHECK_FILE,
-        CHECK_DISK,
-        CHECK_LOAD,
-        CHECK_PROCESS,
-        CHECK_FTP,
-        CHECK_SMTP,
-        CHECK_IMAP,
-        CHECK_POP3,
-        CHECK_LDAP,
-        CHECK_REDIS,
-        CHECK_POSTGRESQL,
-        CHECK_MYSQL, /* Also for MariaDB. */
-        CHECK_TRAP,
-        CHECK_SIP,
-        CHECK_RADIUS,
-        CHECK_INTERFACE,
-        CHECK_HEARTBEAT,
-        CHECK_MIRROR,
-        CHECK_SYSTEMD,
+#define CHECK_TYPE(constant, ...) constant,
+#include "config/check_list.def"
+#undef CHECK_TYPE
+        CHECK_TYPE_COUNT
 };
-#define CHECK_TYPE_COUNT (CHECK_SYSTEMD + 1)
 
 struct check_tcp {
         char *send;   /* Data to send, or NULL. \r \n \t \0 and \xHH are escapes. */
@@ -214,12 +188,13 @@ struct check_interface {
         int speed_min; /* In Mbit/s; 0 accepts any speed. */
 };
 
-/* Checks the replication lag of a server's copy of a mirrored directory. */
-struct check_mirror {
-        char *path;  /* The path of the mirrored directory on the primary. */
-        span behind; /* Maximum replication lag. */
-        int files;   /* Number of missing files that is tolerated. */
-};
+/* A type in a file of its own (check_list.def) keeps its settings struct `type` in `private_settings`, and
+ * asserts that the struct fits. CHECK_PRIVATE() returns the settings of a check, and CHECK_PRIVATE_OFFSET() the
+ * offset of one member. */
+#define CHECK_PRIVATE_SIZE         128
+#define CHECK_PRIVATE(type, check) ((const type *)(const void *)(check)->private_settings)
+#define CHECK_PRIVATE_OFFSET(type, member)                                                                   \
+        (offsetof(struct config_check, private_settings) + offsetof(type, member))
 
 struct config_check {
         enum check_type type;
@@ -260,8 +235,8 @@ struct config_check {
                 struct check_sip sip;
                 struct check_radius radius;
                 struct check_interface interface;
-                struct check_mirror mirror;
                 struct check_systemd systemd;
+                unsigned char private_settings[CHECK_PRIVATE_SIZE];
         };
 };
 

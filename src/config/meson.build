@@ -1,9 +1,17 @@
+# The check types that have their settings and their probe in one file.
+check_type_sources = []
+foreach line : fs.read('check_list.def').split('\n')
+  if line.startswith('CHECK_TYPE_FILE(')
+    check_type_sources += files('../monitor/check/types' / line.split(',')[1].split(')')[0].strip() + '.c')
+  endif
+endforeach
+
 # The definition of a check, which is the only part of the configuration that haven-checker needs.
 config_check_lib = static_library(
   'config_check', 'check.c', 'strict.c', 'parser/argv.c', 'parser/syntax_tree.c', 'parser/unicode.c', 'schema/check.c', 'value/basic.c',
-  'value/check.c', 'value/command.c', 'value/list.c', 'value/url.c',
-  include_directories: inc, dependencies: base,
-  c_args: [optimize_sanitized, (pq.found() ? ['-DHAVE_POSTGRESQL'] : []) + (mariadb.found() ? ['-DHAVE_MYSQL'] : [])])
+  'value/check.c', 'value/command.c', 'value/list.c', 'value/url.c', check_type_sources,
+  include_directories: inc, dependencies: [base, base_headers],
+  c_args: [optimize_sanitized, '-DCHECK_SETTINGS_ONLY', pq.found() ? '-DHAVE_POSTGRESQL' : [], mariadb.found() ? '-DHAVE_MYSQL' : []])
 config_check = declare_dependency(link_with: config_check_lib, include_directories: inc, dependencies: base)
 
 resource_table_source = files('resource_table.c')

@@ -6,12 +6,6 @@
 #include "config/resource_type.h"
 #include "config/schema/schema.h"
 
-/* Units for the limits of a duration. */
-#define MS     1000LL
-#define SECOND 1000000LL
-#define HOUR   (3600 * SECOND)
-#define DAY    (24 * HOUR)
-
 /* The start and stop timeout of the resource types that only change kernel state. */
 #define RESOURCE_KERNEL_TIMEOUT span_s(20)
 

@@ -20,8 +20,7 @@
 /* These values are sent to other nodes, so they must not change. */
 enum problem_severity { SEVERITY_WARNING, SEVERITY_REDUNDANCY_LOST, SEVERITY_SERVICE_DOWN };
 
-/* A type of problem. Define it as a constant in the file that raises it. A code that has been released must
- * keep its meaning. */
+/* A type of problem. All types are defined in problems.def. */
 struct problem_type {
         const char *code;
         enum problem_severity severity;

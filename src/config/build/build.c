@@ -175,7 +175,7 @@ static void build_resource(struct config_tree *t, const struct config_entry *e, 
 
 static void report_unknown_check_type(struct config_tree *t, const struct config_entry *e)
 {
-        char known[256] = "";
+        char known[CHECK_TYPE_COUNT * NAME_SIZE] = "";
         size_t used = 0;
 
         if (e->title && strcmp(e->title, "mariadb") == 0) {

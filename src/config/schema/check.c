@@ -1,12 +1,8 @@
-/* The settings of health checks. The table drives both the configuration parser and the encoding of checks
- * for haven-checker. See schema.h for the columns. */
+/* The settings of health checks. The tables drive both the configuration parser and the encoding of checks
+ * for haven-checker. See schema.h for the columns. Each table ends with an empty row. */
 #include "config/schema/schema.h"
 
 #include "base/text.h"
-
-#define MS     1000LL
-#define SECOND 1000000LL
-#define HOUR   (3600 * SECOND)
 
 #define SOCKET_PATH_SIZE 108 /* The size of sun_path in unix(7). */
 
@@ -23,10 +19,54 @@ static const char *const redis_tls_modes[] = {"none", "tls", NULL};
 static const char *const sip_transports[] = {"udp", "tcp", NULL};
 static const char *const sql_tls_modes[] = {"none", "starttls", NULL};
 
-#define CHECK_OFFSET(field) offsetof(struct config_check, field)
+/* clang-format off */
+/* The settings that FTP and the mail protocols share. */
+#define LOGIN_SETTINGS(section, default_port) \
+        CHECK_ADDRESS_SETTING(section, "host to connect to"), \
+        CHECK_PORT_SETTING(section, default_port, "port to connect to"), \
+        {section, "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128, \
+         .default_value = "", .help = "user name for the login"}, \
+        {section, "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128, \
+         .default_value = "", .help = "password for the login"}, \
+        {section, "tls", &value_type_choice, .choices = login_tls_modes, .offset = CHECK_OFFSET(login.tls), \
+         .default_value = "none", .help = "whether and how TLS is used"}, \
+        {section, "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254, \
+         .default_value = "", .help = "server name for SNI and certificate verification", \
+         .original_default = ""}, \
+        {section, "days", &value_type_int, .offset = CHECK_OFFSET(login.days), .min = 0, .max = 1000, \
+         .default_value = "0", .help = "minimum remaining validity of the certificate in days", \
+         .original_default = ""}, \
+        {section, "verify", &value_type_bool, .offset = CHECK_OFFSET(login.verify), .default_value = "no", \
+         .help = "whether the certificate is verified"}, \
+        {section, "ca", &value_type_file, .offset = CHECK_OFFSET(login.ca), .max = 256, \
+         .default_value = "", .help = "CA file for verifying the server"}
 
-/* Settings are printed in this order. */
-const struct config_setting schema_check_settings[] = {
+/* The settings of the checks that run an SQL query. */
+#define SQL_SETTINGS(section, default_port, default_database) \
+        CHECK_ADDRESS_SETTING(section, "host to connect to"), \
+        CHECK_PORT_SETTING(section, default_port, "port to connect to"), \
+        {section, "user", &value_type_line, .offset = CHECK_OFFSET(sql.user), .max = 128, \
+         .default_value = "haven", .help = "user name for the login"}, \
+        {section, "password", &value_type_line, .offset = CHECK_OFFSET(sql.password), .max = 128, \
+         .default_value = "", .help = "password for the login"}, \
+        {section, "password-file", &value_type_file, .offset = CHECK_OFFSET(sql.password_file), .max = 256, \
+         .default_value = "", .help = "file whose first line is the password"}, \
+        {section, "database", &value_type_line, .offset = CHECK_OFFSET(sql.database), .max = 128, \
+         .default_value = (default_database), .help = "database to connect to"}, \
+        {section, "tls", &value_type_choice, .choices = sql_tls_modes, .offset = CHECK_OFFSET(sql.tls), \
+         .default_value = "none", .help = "whether and how TLS is used"}, \
+        {section, "verify", &value_type_bool, .offset = CHECK_OFFSET(sql.verify), .default_value = "no", \
+         .help = "whether the certificate is verified"}, \
+        {section, "ca", &value_type_file, .offset = CHECK_OFFSET(sql.ca), .max = 256, .default_value = "", \
+         .help = "CA file for verifying the server"}, \
+        {section, "query", &value_type_line, .offset = CHECK_OFFSET(sql.query), .max = 512, \
+         .default_value = "SELECT 1", .help = "SQL query to run"}, \
+        {section, "expect", &value_type_regex, .offset = CHECK_OFFSET(sql.expect), .max = 256, \
+         .default_value = "", .help = "regular expression that the first value of the result must match"}
+/* clang-format on */
+
+/* The common settings that are printed before those of the type. */
+static const struct config_setting leading_settings[] = {
         {"check", "name", &value_type_name, .offset = CHECK_OFFSET(name), .max = NAME_SIZE,
          .default_value = "<its type>", .help = "name of the check, unique within its section"},
         {"check", "penalty", &value_type_penalty, .offset = CHECK_OFFSET(penalty), .min = 0, .max = 1000,
@@ -35,7 +75,10 @@ const struct config_setting schema_check_settings[] = {
         {"check", "everywhere", &value_type_optional_bool, .offset = CHECK_OFFSET(everywhere),
          .default_value = "no", .original_default = "",
          .help = "whether a group's check runs on all nodes of the group"},
+        {0},
+};
 
+const struct config_setting check_settings_tcp[] = {
         {"check tcp", "address", &value_type_host, .required = true, .defaults_to_host = true,
          .replaced_by_socket = true, .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
         {"check tcp", "port", &value_type_port, .required = true, .replaced_by_socket = true,
@@ -43,12 +86,14 @@ const struct config_setting schema_check_settings[] = {
         {"check tcp", "socket", &value_type_file, .offset = CHECK_OFFSET(socket), .max = SOCKET_PATH_SIZE,
          .default_value = "", .original_default = "",
          .help = "Unix socket to connect to, instead of address and port"},
-
         {"check tcp", "send", &value_type_string, .offset = CHECK_OFFSET(tcp.send), .max = 512,
          .default_value = "", .help = "data to send after connecting"},
         {"check tcp", "expect", &value_type_regex, .offset = CHECK_OFFSET(tcp.expect), .max = 256,
          .default_value = "", .help = "regular expression that the response must match"},
+        {0},
+};
 
+const struct config_setting check_settings_http[] = {
         {"check http", "url", &value_type_allocated_url, .required = true, .offset = CHECK_OFFSET(http.url),
          .max = 512, .help = "URL to request"},
         {"check http", "address", &value_type_ip, .offset = CHECK_OFFSET(ip), .default_value = "",
@@ -89,9 +134,11 @@ const struct config_setting schema_check_settings[] = {
         {"check http", "key", &value_type_file, .offset = CHECK_OFFSET(http.key), .max = 256,
          .default_value = "", .help = "path of the private key; default: the certificate file",
          .original_default = ""},
+        {0},
+};
 
-        {"check icmp", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to ping"},
+const struct config_setting check_settings_icmp[] = {
+        CHECK_ADDRESS_SETTING("check icmp", "host to ping"),
         {"check icmp", "packets", &value_type_int, .offset = CHECK_OFFSET(icmp.packets), .min = 1, .max = 20,
          .default_value = "1", .help = "number of packets per check"},
         {"check icmp", "loss", &value_type_int, .offset = CHECK_OFFSET(icmp.loss_max), .min = 0, .max = 99,
@@ -100,11 +147,12 @@ const struct config_setting schema_check_settings[] = {
          .max = 60 * SECOND, .default_value = "0s", .help = "maximum mean round-trip time; 0s is unlimited"},
         {"check icmp", "size", &value_type_int, .offset = CHECK_OFFSET(icmp.size), .min = 16, .max = 8192,
          .default_value = "56", .help = "bytes of data in each packet"},
+        {0},
+};
 
-        {"check tls", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check tls", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "443",
-         .help = "port to connect to"},
+const struct config_setting check_settings_tls[] = {
+        CHECK_ADDRESS_SETTING("check tls", "host to connect to"),
+        CHECK_PORT_SETTING("check tls", "443", "port to connect to"),
         {"check tls", "server-name", &value_type_string, .offset = CHECK_OFFSET(tls.name), .max = 254,
          .default_value = "", .help = "server name for SNI and certificate verification"},
         {"check tls", "days", &value_type_int, .offset = CHECK_OFFSET(tls.days), .min = 0, .max = 1000,
@@ -113,11 +161,12 @@ const struct config_setting schema_check_settings[] = {
          .help = "whether the certificate is verified"},
         {"check tls", "ca", &value_type_file, .offset = CHECK_OFFSET(tls.ca), .max = 256, .default_value = "",
          .help = "CA file for verifying the server"},
+        {0},
+};
 
-        {"check dns", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "address of the name server"},
-        {"check dns", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "53",
-         .help = "port of the name server"},
+const struct config_setting check_settings_dns[] = {
+        CHECK_ADDRESS_SETTING("check dns", "address of the name server"),
+        CHECK_PORT_SETTING("check dns", "53", "port of the name server"),
         {"check dns", "query", &value_type_string, .required = true, .offset = CHECK_OFFSET(dns.name),
          .max = 254, .help = "name to look up"},
         {"check dns", "type", &value_type_choice, .choices = dns_types, .offset = CHECK_OFFSET(dns.type),
@@ -126,7 +175,10 @@ const struct config_setting schema_check_settings[] = {
          .max = 16, .default_value = "", .help = "accepted answers, of which at least one must be returned"},
         {"check dns", "others", &value_type_bool, .offset = CHECK_OFFSET(dns.others), .default_value = "no",
          .original_default = "", .help = "whether additional answers are accepted"},
+        {0},
+};
 
+const struct config_setting check_settings_command[] = {
         {"check command", "command", &value_type_command, .required = true,
          .offset = CHECK_OFFSET(command.argv), .help = "the program and its arguments"},
         {"check command", "style", &value_type_choice, .choices = command_styles,
@@ -147,153 +199,89 @@ const struct config_setting schema_check_settings[] = {
         {"check command", "user", &value_type_line, .offset = CHECK_OFFSET(command.user), .max = 128,
          .default_value = "", .help = "USER or USER:GROUP that runs the command; default: the checker user",
          .original_default = ""},
+        {0},
+};
 
-        {"check file", "path", &value_type_file, .required = true, .offset = CHECK_OFFSET(file.path),
-         .max = 512, .help = "the file that must exist"},
+const struct config_setting check_settings_file[] = {
+        {"check file", "path", &value_type_file, .required = true, .names_target = true,
+         .offset = CHECK_OFFSET(file.path), .max = 512, .help = "the file that must exist"},
         {"check file", "age", &value_type_span, .offset = CHECK_OFFSET(file.age_max), .min = 0,
          .max = 8784 * HOUR, .default_value = "0s",
          .help = "maximum time since the last modification; 0s is unlimited"},
         {"check file", "size", &value_type_int, .offset = CHECK_OFFSET(file.size_min), .min = 0,
          .max = 2147483647, .default_value = "0", .help = "minimum size in bytes"},
+        {0},
+};
 
-        {"check heartbeat", "path", &value_type_file, .required = true,
+const struct config_setting check_settings_heartbeat[] = {
+        {"check heartbeat", "path", &value_type_file, .required = true, .names_target = true,
          .offset = CHECK_OFFSET(heartbeat.path), .max = 512,
          .help = "the file that the application updates regularly"},
         {"check heartbeat", "age", &value_type_span, .offset = CHECK_OFFSET(heartbeat.age_max),
          .min = 100 * MS, .max = 24 * HOUR, .default_value = "10s", .help = "maximum time between updates"},
+        {0},
+};
 
-        {"check disk", "path", &value_type_file, .offset = CHECK_OFFSET(disk.path), .max = 512,
-         .default_value = "/", .help = "any path on the file system"},
+const struct config_setting check_settings_disk[] = {
+        {"check disk", "path", &value_type_file, .names_target = true, .offset = CHECK_OFFSET(disk.path),
+         .max = 512, .default_value = "/", .help = "any path on the file system"},
         {"check disk", "free", &value_type_int, .offset = CHECK_OFFSET(disk.free_min), .min = 0, .max = 100,
          .default_value = "5", .help = "minimum free space in percent"},
         {"check disk", "inodes", &value_type_int, .offset = CHECK_OFFSET(disk.inodes_min), .min = 0,
          .max = 100, .default_value = "0", .help = "minimum free inodes in percent"},
         {"check disk", "space", &value_type_bytes, .offset = CHECK_OFFSET(disk.space_min),
          .default_value = "0", .help = "minimum free space in bytes, such as 500M", .original_default = ""},
+        {0},
+};
 
+const struct config_setting check_settings_load[] = {
         {"check load", "percent", &value_type_int, .required = true, .offset = CHECK_OFFSET(load.percent_max),
          .min = 1, .max = 100000, .help = "maximum load average as a percentage of the CPU count"},
         {"check load", "minutes", &value_type_choice, .choices = load_minutes,
          .offset = CHECK_OFFSET(load.minutes), .default_value = "5", .help = "averaging period in minutes"},
+        {0},
+};
 
-        {"check process", "program", &value_type_string, .required = true,
+const struct config_setting check_settings_process[] = {
+        {"check process", "program", &value_type_string, .required = true, .names_target = true,
          .offset = CHECK_OFFSET(process.program), .max = 128,
          .help = "name of the program that must be running"},
         {"check process", "least", &value_type_int, .offset = CHECK_OFFSET(process.least), .min = 1,
          .max = 100000, .default_value = "1", .help = "minimum number of processes"},
+        {0},
+};
 
+const struct config_setting check_settings_systemd[] = {
         {"check systemd", "unit", &value_type_unit, .required = true, .offset = CHECK_OFFSET(systemd.unit),
          .max = 128, .help = "the systemd unit that must be active"},
+        {0},
+};
 
-        {"check interface", "device", &value_type_interface, .required = true,
+const struct config_setting check_settings_interface[] = {
+        {"check interface", "device", &value_type_interface, .required = true, .names_target = true,
          .offset = CHECK_OFFSET(interface.device), .max = 16,
          .help = "the interface that must be up and have a carrier"},
         {"check interface", "speed", &value_type_int, .offset = CHECK_OFFSET(interface.speed_min), .min = 0,
          .max = 1000000, .default_value = "0", .help = "minimum speed in Mbit/s; 0 accepts any"},
+        {0},
+};
 
-        {"check mirror", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "the server to check; for a node, its first address"},
-        {"check mirror", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "6694",
-         .help = "TCP port of the mirror"},
-        {"check mirror", "path", &value_type_file, .required = true, .offset = CHECK_OFFSET(mirror.path),
-         .max = 256, .help = "the mirrored directory"},
-        {"check mirror", "behind", &value_type_span, .offset = CHECK_OFFSET(mirror.behind), .min = 0,
-         .max = 720 * HOUR, .default_value = "10s", .help = "maximum replication lag"},
-        {"check mirror", "files", &value_type_int, .offset = CHECK_OFFSET(mirror.files), .min = 0,
-         .max = 1000000000, .default_value = "0", .help = "number of missing files that is tolerated"},
-
-        {"check ftp", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check ftp", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "21",
-         .help = "port to connect to"},
-        {"check ftp", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
-         .default_value = "", .help = "user name for the login"},
-        {"check ftp", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
-        {"check ftp", "tls", &value_type_choice, .choices = login_tls_modes,
-         .offset = CHECK_OFFSET(login.tls), .default_value = "none", .help = "whether and how TLS is used"},
-        {"check ftp", "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254,
-         .default_value = "", .help = "server name for SNI and certificate verification",
-         .original_default = ""},
-        {"check ftp", "days", &value_type_int, .offset = CHECK_OFFSET(login.days), .min = 0, .max = 1000,
-         .default_value = "0", .help = "minimum remaining validity of the certificate in days",
-         .original_default = ""},
-        {"check ftp", "verify", &value_type_bool, .offset = CHECK_OFFSET(login.verify), .default_value = "no",
-         .help = "whether the certificate is verified"},
-        {"check ftp", "ca", &value_type_file, .offset = CHECK_OFFSET(login.ca), .max = 256,
-         .default_value = "", .help = "CA file for verifying the server"},
+const struct config_setting check_settings_ftp[] = {
+        LOGIN_SETTINGS("check ftp", "21"),
         {"check ftp", "path", &value_type_line, .offset = CHECK_OFFSET(login.path), .max = 256,
          .default_value = "", .help = "file to download"},
         {"check ftp", "expect", &value_type_regex, .offset = CHECK_OFFSET(login.expect), .max = 256,
          .default_value = "", .help = "regular expression that the file must match"},
+        {0},
+};
 
-        {"check smtp", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check smtp", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "25",
-         .help = "port to connect to"},
-        {"check smtp", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
-         .default_value = "", .help = "user name for the login"},
-        {"check smtp", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
-        {"check smtp", "tls", &value_type_choice, .choices = login_tls_modes,
-         .offset = CHECK_OFFSET(login.tls), .default_value = "none", .help = "whether and how TLS is used"},
-        {"check smtp", "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254,
-         .default_value = "", .help = "server name for SNI and certificate verification",
-         .original_default = ""},
-        {"check smtp", "days", &value_type_int, .offset = CHECK_OFFSET(login.days), .min = 0, .max = 1000,
-         .default_value = "0", .help = "minimum remaining validity of the certificate in days",
-         .original_default = ""},
-        {"check smtp", "verify", &value_type_bool, .offset = CHECK_OFFSET(login.verify),
-         .default_value = "no", .help = "whether the certificate is verified"},
-        {"check smtp", "ca", &value_type_file, .offset = CHECK_OFFSET(login.ca), .max = 256,
-         .default_value = "", .help = "CA file for verifying the server"},
+const struct config_setting check_settings_smtp[] = {LOGIN_SETTINGS("check smtp", "25"), {0}};
+const struct config_setting check_settings_imap[] = {LOGIN_SETTINGS("check imap", "143"), {0}};
+const struct config_setting check_settings_pop3[] = {LOGIN_SETTINGS("check pop3", "110"), {0}};
 
-        {"check imap", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check imap", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "143",
-         .help = "port to connect to"},
-        {"check imap", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
-         .default_value = "", .help = "user name for the login"},
-        {"check imap", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
-        {"check imap", "tls", &value_type_choice, .choices = login_tls_modes,
-         .offset = CHECK_OFFSET(login.tls), .default_value = "none", .help = "whether and how TLS is used"},
-        {"check imap", "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254,
-         .default_value = "", .help = "server name for SNI and certificate verification",
-         .original_default = ""},
-        {"check imap", "days", &value_type_int, .offset = CHECK_OFFSET(login.days), .min = 0, .max = 1000,
-         .default_value = "0", .help = "minimum remaining validity of the certificate in days",
-         .original_default = ""},
-        {"check imap", "verify", &value_type_bool, .offset = CHECK_OFFSET(login.verify),
-         .default_value = "no", .help = "whether the certificate is verified"},
-        {"check imap", "ca", &value_type_file, .offset = CHECK_OFFSET(login.ca), .max = 256,
-         .default_value = "", .help = "CA file for verifying the server"},
-
-        {"check pop3", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check pop3", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "110",
-         .help = "port to connect to"},
-        {"check pop3", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
-         .default_value = "", .help = "user name for the login"},
-        {"check pop3", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
-        {"check pop3", "tls", &value_type_choice, .choices = login_tls_modes,
-         .offset = CHECK_OFFSET(login.tls), .default_value = "none", .help = "whether and how TLS is used"},
-        {"check pop3", "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254,
-         .default_value = "", .help = "server name for SNI and certificate verification",
-         .original_default = ""},
-        {"check pop3", "days", &value_type_int, .offset = CHECK_OFFSET(login.days), .min = 0, .max = 1000,
-         .default_value = "0", .help = "minimum remaining validity of the certificate in days",
-         .original_default = ""},
-        {"check pop3", "verify", &value_type_bool, .offset = CHECK_OFFSET(login.verify),
-         .default_value = "no", .help = "whether the certificate is verified"},
-        {"check pop3", "ca", &value_type_file, .offset = CHECK_OFFSET(login.ca), .max = 256,
-         .default_value = "", .help = "CA file for verifying the server"},
-
-        {"check ldap", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check ldap", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "389",
-         .help = "port to connect to"},
+const struct config_setting check_settings_ldap[] = {
+        CHECK_ADDRESS_SETTING("check ldap", "host to connect to"),
+        CHECK_PORT_SETTING("check ldap", "389", "port to connect to"),
         {"check ldap", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
          .default_value = "", .help = "user name for the login"},
         {"check ldap", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
@@ -309,11 +297,12 @@ const struct config_setting schema_check_settings[] = {
          .default_value = "", .help = "CA file for verifying the server"},
         {"check ldap", "base", &value_type_line, .offset = CHECK_OFFSET(login.base), .max = 256,
          .default_value = "", .help = "DN of the entry that must exist"},
+        {0},
+};
 
-        {"check redis", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check redis", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "6379",
-         .help = "port to connect to"},
+const struct config_setting check_settings_redis[] = {
+        CHECK_ADDRESS_SETTING("check redis", "host to connect to"),
+        CHECK_PORT_SETTING("check redis", "6379", "port to connect to"),
         {"check redis", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
          .default_value = "", .help = "user name for the login"},
         {"check redis", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
@@ -333,61 +322,21 @@ const struct config_setting schema_check_settings[] = {
         {"check redis", "key", &value_type_file, .offset = CHECK_OFFSET(login.key), .max = 256,
          .default_value = "", .help = "path of the private key; default: the certificate file",
          .original_default = ""},
+        {0},
+};
 
-        {"check postgresql", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check postgresql", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "5432",
-         .help = "port to connect to"},
-        {"check postgresql", "user", &value_type_line, .offset = CHECK_OFFSET(sql.user), .max = 128,
-         .default_value = "haven", .help = "user name for the login"},
-        {"check postgresql", "password", &value_type_line, .offset = CHECK_OFFSET(sql.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
-        {"check postgresql", "password-file", &value_type_file, .offset = CHECK_OFFSET(sql.password_file),
-         .max = 256, .default_value = "", .help = "file whose first line is the password"},
-        {"check postgresql", "database", &value_type_line, .offset = CHECK_OFFSET(sql.database), .max = 128,
-         .default_value = "postgres", .help = "database to connect to"},
-        {"check postgresql", "tls", &value_type_choice, .choices = sql_tls_modes,
-         .offset = CHECK_OFFSET(sql.tls), .default_value = "none", .help = "whether and how TLS is used"},
-        {"check postgresql", "verify", &value_type_bool, .offset = CHECK_OFFSET(sql.verify),
-         .default_value = "no", .help = "whether the certificate is verified"},
-        {"check postgresql", "ca", &value_type_file, .offset = CHECK_OFFSET(sql.ca), .max = 256,
-         .default_value = "", .help = "CA file for verifying the server"},
-        {"check postgresql", "query", &value_type_line, .offset = CHECK_OFFSET(sql.query), .max = 512,
-         .default_value = "SELECT 1", .help = "SQL query to run"},
-        {"check postgresql", "expect", &value_type_regex, .offset = CHECK_OFFSET(sql.expect), .max = 256,
-         .default_value = "", .help = "regular expression that the first value of the result must match"},
+const struct config_setting check_settings_postgresql[] = {
+        SQL_SETTINGS("check postgresql", "5432", "postgres"), {0}};
+const struct config_setting check_settings_mysql[] = {SQL_SETTINGS("check mysql", "3306", ""), {0}};
 
-        {"check mysql", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "host to connect to"},
-        {"check mysql", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "3306",
-         .help = "port to connect to"},
-        {"check mysql", "user", &value_type_line, .offset = CHECK_OFFSET(sql.user), .max = 128,
-         .default_value = "haven", .help = "user name for the login"},
-        {"check mysql", "password", &value_type_line, .offset = CHECK_OFFSET(sql.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
-        {"check mysql", "password-file", &value_type_file, .offset = CHECK_OFFSET(sql.password_file),
-         .max = 256, .default_value = "", .help = "file whose first line is the password"},
-        {"check mysql", "database", &value_type_line, .offset = CHECK_OFFSET(sql.database), .max = 128,
-         .default_value = "", .help = "database to connect to"},
-        {"check mysql", "tls", &value_type_choice, .choices = sql_tls_modes, .offset = CHECK_OFFSET(sql.tls),
-         .default_value = "none", .help = "whether and how TLS is used"},
-        {"check mysql", "verify", &value_type_bool, .offset = CHECK_OFFSET(sql.verify), .default_value = "no",
-         .help = "whether the certificate is verified"},
-        {"check mysql", "ca", &value_type_file, .offset = CHECK_OFFSET(sql.ca), .max = 256,
-         .default_value = "", .help = "CA file for verifying the server"},
-        {"check mysql", "query", &value_type_line, .offset = CHECK_OFFSET(sql.query), .max = 512,
-         .default_value = "SELECT 1", .help = "SQL query to run"},
-        {"check mysql", "expect", &value_type_regex, .offset = CHECK_OFFSET(sql.expect), .max = 256,
-         .default_value = "", .help = "regular expression that the first value of the result must match"},
-
+const struct config_setting check_settings_trap[] = {
         {"check trap", "group", &value_type_line, .required = true, .offset = CHECK_OFFSET(trap.group),
          .max = 128, .help = "group name that the trap must contain"},
         {"check trap", "service", &value_type_line, .required = true, .offset = CHECK_OFFSET(trap.service),
          .max = 128, .help = "service name that the trap must contain"},
         {"check trap", "address", &value_type_host, .defaults_to_host = true, .offset = CHECK_OFFSET(ip),
          .default_value = "", .help = "host from which traps are accepted"},
-        {"check trap", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "2583",
-         .help = "local port to listen on"},
+        CHECK_PORT_SETTING("check trap", "2583", "local port to listen on"),
         {"check trap", "user", &value_type_line, .offset = CHECK_OFFSET(trap.user), .max = 128,
          .default_value = "", .help = "user name that the trap must contain"},
         {"check trap", "password", &value_type_line, .offset = CHECK_OFFSET(trap.password), .max = 128,
@@ -397,11 +346,12 @@ const struct config_setting schema_check_settings[] = {
         {"check trap", "lasts", &value_type_span, .offset = CHECK_OFFSET(trap.duration), .min = 0,
          .max = 8784 * HOUR, .default_value = "0s",
          .help = "duration of a reported failure; 0s: until the next trap"},
+        {0},
+};
 
-        {"check sip", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "address of the server"},
-        {"check sip", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "5060",
-         .help = "port of the server"},
+const struct config_setting check_settings_sip[] = {
+        CHECK_ADDRESS_SETTING("check sip", "address of the server"),
+        CHECK_PORT_SETTING("check sip", "5060", "port of the server"),
         {"check sip", "transport", &value_type_choice, .choices = sip_transports,
          .offset = CHECK_OFFSET(sip.transport), .default_value = "udp", .help = "transport protocol"},
         {"check sip", "uri", &value_type_sip_uri, .offset = CHECK_OFFSET(sip.uri), .max = 256,
@@ -409,18 +359,23 @@ const struct config_setting schema_check_settings[] = {
         {"check sip", "status", &value_type_status_ranges, .is_list = true,
          .offset = CHECK_OFFSET(sip.status), .max = STATUS_RANGES_MAX, .default_value = "200-299",
          .help = "accepted status codes"},
+        {0},
+};
 
-        {"check radius", "address", &value_type_host, .required = true, .defaults_to_host = true,
-         .offset = CHECK_OFFSET(ip), .help = "address of the server"},
-        {"check radius", "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = "1812",
-         .help = "port of the server"},
+const struct config_setting check_settings_radius[] = {
+        CHECK_ADDRESS_SETTING("check radius", "address of the server"),
+        CHECK_PORT_SETTING("check radius", "1812", "port of the server"),
         {"check radius", "user", &value_type_line, .required = true, .offset = CHECK_OFFSET(radius.user),
          .max = 128, .help = "user name for the login"},
         {"check radius", "password", &value_type_line, .offset = CHECK_OFFSET(radius.password), .max = 128,
          .default_value = "", .help = "password for the login"},
         {"check radius", "secret", &value_type_line, .required = true, .offset = CHECK_OFFSET(radius.secret),
          .max = 128, .help = "the RADIUS shared secret"},
+        {0},
+};
 
+/* The common settings that are printed after those of the type. */
+static const struct config_setting trailing_settings[] = {
         {"check", "interval", &value_type_span, .offset = CHECK_OFFSET(interval), .min = 50 * MS,
          .max = 24 * HOUR, .default_value = "1s", .help = "interval between checks"},
         {"check", "quick", &value_type_span, .offset = CHECK_OFFSET(quick), .min = 50 * MS, .max = 24 * HOUR,
@@ -434,5 +389,26 @@ const struct config_setting schema_check_settings[] = {
          .default_value = "2", .help = "consecutive successes before the check is up"},
         {"check", "source", &value_type_ip, .offset = CHECK_OFFSET(source), .default_value = "",
          .help = "local address to connect from"},
+        {0},
 };
-const size_t schema_check_setting_count = ARRAY_SIZE(schema_check_settings);
+
+#define CHECK_TYPE(constant, name, ...) extern const struct config_setting check_settings_##name[];
+#include "config/check_list.def"
+#undef CHECK_TYPE
+
+static const struct config_setting *const tables[] = {
+        leading_settings,
+#define CHECK_TYPE(constant, name, ...) check_settings_##name,
+#include "config/check_list.def"
+#undef CHECK_TYPE
+        trailing_settings,
+};
+
+const struct config_setting *schema_check_setting_at(size_t i)
+{
+        for (size_t k = 0; k < ARRAY_SIZE(tables); k++)
+                for (const struct config_setting *setting = tables[k]; setting->name; setting++)
+                        if (i-- == 0)
+                                return setting;
+        return NULL;
+}

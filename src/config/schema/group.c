@@ -8,10 +8,6 @@
 
 #include <stddef.h>
 
-#define SECOND 1000000LL
-#define HOUR   (3600 * SECOND)
-#define DAY    (24 * HOUR)
-
 #define GROUP_OFFSET(field) offsetof(struct config_group, field)
 
 const char *const schema_stop_failure_actions[] = {"block", "reset", "fence", NULL};

@@ -374,7 +374,7 @@ const struct config_setting *schema_setting_at(size_t i)
         if (i < schema_group_setting_count)
                 return &schema_group_settings[i];
         i -= schema_group_setting_count;
-        return i < schema_check_setting_count ? &schema_check_settings[i] : NULL;
+        return schema_check_setting_at(i);
 }
 
 /* A cache entry: the table rows that apply to one type of section. A large file has thousands of sections,

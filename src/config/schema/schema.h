@@ -15,6 +15,12 @@
 /* Maximum number of settings per section. For "check", the settings of all check types count together. */
 #define SECTION_SETTINGS_MAX 96
 
+/* Units for the limits of durations. */
+#define MS     1000LL
+#define SECOND 1000000LL
+#define HOUR   (3600 * SECOND)
+#define DAY    (24 * HOUR)
+
 struct config_setting;
 
 /* The object that a value is stored in, and the configuration that the value may refer to. */
@@ -52,6 +58,7 @@ struct config_setting {
         bool required;
         bool replaced_by_socket;    /* A check that has `socket` needs no value, and gets no default. */
         bool defaults_to_host;      /* In a watch or pool, defaults to the host being checked. */
+        bool names_target;          /* Messages describe a check by this string instead of its address. */
         size_t offset;              /* Offset of the field in the section's struct. */
         size_t count_offset;        /* Offset of the number of values in a list. */
         int64_t min, max;           /* Limits: microseconds, a number, or a string size including the NUL. */
@@ -65,15 +72,27 @@ struct config_setting {
         const char *help;
 };
 
+#define CHECK_OFFSET(field) offsetof(struct config_check, field)
+/* The rows `address` and `port` of a check type that contacts a server. */
+#define CHECK_ADDRESS_SETTING(section, text)                                                                 \
+        {                                                                                                    \
+                section, "address", &value_type_host, .required = true, .defaults_to_host = true,            \
+                                                      .offset = CHECK_OFFSET(ip), .help = (text)             \
+        }
+#define CHECK_PORT_SETTING(section, number, text)                                                            \
+        {                                                                                                    \
+                section, "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = (number),  \
+                                                   .help = (text)                                            \
+        }
+
 /* Returns the i-th setting of the whole schema, in printing order, or NULL past the end. */
 const struct config_setting *schema_setting_at(size_t i);
 /* Iterates over the settings that are valid in `section` with the type `kind`, such as "check" and "tcp".
  * Start with `*i` = 0. Returns NULL at the end. */
 const struct config_setting *schema_next_setting(const char *section, const char *kind, size_t *i);
 
-/* The settings of checks are a separate table, which haven-checker links without the others. */
-extern const struct config_setting schema_check_settings[];
-extern const size_t schema_check_setting_count;
+/* Like schema_setting_at(), but only for the settings of checks, which haven-checker links without the others. */
+const struct config_setting *schema_check_setting_at(size_t i);
 extern const struct config_setting schema_group_settings[];
 extern const size_t schema_group_setting_count;
 

@@ -134,21 +134,7 @@ static void validate_tls_settings(struct config_tree *t, const struct config_che
                 break;
         case CHECK_POSTGRESQL:
         case CHECK_MYSQL: validate_verify_and_ca(t, k, k->sql.tls, k->sql.verify, k->sql.ca); break;
-        case CHECK_TCP:
-        case CHECK_ICMP:
-        case CHECK_DNS:
-        case CHECK_COMMAND:
-        case CHECK_FILE:
-        case CHECK_HEARTBEAT:
-        case CHECK_DISK:
-        case CHECK_LOAD:
-        case CHECK_PROCESS:
-        case CHECK_TRAP:
-        case CHECK_SIP:
-        case CHECK_RADIUS:
-        case CHECK_INTERFACE:
-        case CHECK_SYSTEMD:
-        case CHECK_MIRROR: break;
+        default: break;
         }
 }
 

@@ -9,9 +9,9 @@ monitor = declare_dependency(link_with: [monitor_lib, probe_lib], dependencies: 
                              include_directories: inc)
 
 # Only haven-checker and its plugins parse the responses to health checks.
-checker_sources = files(
+checker_sources = check_type_sources + files(
   'runner/command_host.c', 'runner/main.c', 'runner/poller.c', 'runner/report.c', 'runner/runner.c', 'runner/scheduled_check.c',
-  'runner/timer_heap.c', 'runner/type_registry.c', 'types/icmp.c', 'types/mirror.c', 'types/mirror_lag.c', 'types/redis.c', 'types/sip.c',
+  'runner/timer_heap.c', 'runner/type_registry.c', 'types/icmp.c', 'types/mirror_lag.c', 'types/redis.c', 'types/sip.c',
   'types/tcp.c', 'types/trap.c', 'types/trap_parser.c', 'types/command/command.c', 'types/command/history.c', 'types/command/request.c',
   'types/common/tcp_request.c', '../../base/child/account.c')
 checker_sources += files('types/http/builtin_client.c', 'types/http/evaluate.c', 'types/http/response_parser.c', 'types/http/url.c')

@@ -86,10 +86,7 @@ int probe_connect_unix(const char *path);
 /* Stores the result of a probe that could not connect to a Unix socket. `error` is a positive errno. */
 void probe_set_unix_error(struct probe_result *e, int error);
 
-/* The check types that are built into haven-checker. Check types in shared objects are exported under names
- * of the same form, probe_TYPE. */
-extern const struct probe_ops probe_tcp, probe_icmp, probe_command, probe_local, probe_mirror,
-        probe_redis_plain, probe_sip, probe_trap, probe_http_builtin;
+/* Marks the struct probe_ops of a check type in a shared object. */
 #define PROBE_EXPORT __attribute__((visibility("default")))
 
 /* Finds the implementation for a check, and loads its shared object from `object_dir` if necessary. Returns

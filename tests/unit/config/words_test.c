@@ -173,8 +173,7 @@ static void the_manual_says_what_the_table_says(void **state)
                                       ? 8
                               : strcmp(w->section, "filesystem") == 0 || strcmp(w->section, "nfs") == 0
                                       ? 5
-                                      : w >= schema_check_settings &&
-                                                w < schema_check_settings + schema_check_setting_count];
+                                      : strncmp(w->section, "check", 5) == 0];
                 char *text = chapter(page, w->section), range[64];
                 char *said = paragraph(text, w->section, w->name);
                 if (w->required)

@@ -4,12 +4,39 @@
 #include "monitor/check/types/mirror_lag.h"
 
 #include "base/duration.h"
+#include "config/schema/schema.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+
+struct check_mirror {
+        char *path;  /* The path of the mirrored directory on the primary. */
+        span behind; /* Maximum replication lag. */
+        int files;   /* Number of missing files that is tolerated. */
+};
+_Static_assert(sizeof(struct check_mirror) <= CHECK_PRIVATE_SIZE, "the settings must fit into the check");
+
+#ifdef CHECK_SETTINGS_ONLY
+
+const struct config_setting check_settings_mirror[] = {
+        CHECK_ADDRESS_SETTING("check mirror", "the server to check; for a node, its first address"),
+        CHECK_PORT_SETTING("check mirror", "6694", "TCP port of the mirror"),
+        {"check mirror", "path", &value_type_file, .required = true,
+         .offset = CHECK_PRIVATE_OFFSET(struct check_mirror, path), .max = 256,
+         .help = "the mirrored directory"},
+        {"check mirror", "behind", &value_type_span,
+         .offset = CHECK_PRIVATE_OFFSET(struct check_mirror, behind), .min = 0, .max = 720 * HOUR,
+         .default_value = "10s", .help = "maximum replication lag"},
+        {"check mirror", "files", &value_type_int, .offset = CHECK_PRIVATE_OFFSET(struct check_mirror, files),
+         .min = 0, .max = 1000000000, .default_value = "0",
+         .help = "number of missing files that is tolerated"},
+        {0},
+};
+
+#else
 
 struct probe {
         struct tcp_request connection;
@@ -116,7 +143,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         if (p == NULL)
                 return -ENOMEM;
         p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
-        p->check = &check->mirror;
+        p->check = CHECK_PRIVATE(struct check_mirror, check);
         r = tcp_request_connect(&p->connection, &check->ip, check->port, &check->source, on_ready);
         if (r != 0) {
                 free(p);
@@ -128,3 +155,5 @@ static int start_probe(void *shared, const struct probe_context *context, const 
 
 const struct probe_ops probe_mirror = {
         .start = start_probe, .abort = tcp_request_abort, .is_connecting = tcp_request_is_connecting};
+
+#endif

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "config/schema/schema.h"
 #include "monitor/check/icmp_socket.h"
 
 #include <dirent.h>
@@ -316,6 +317,17 @@ static void test_tcp_says_and_expects(void **state)
                 stage_until_reason(&stage, i, rows[i].reason);
 }
 
+static void set_mirror_setting(struct config_check *check, const char *name, const char *value)
+{
+        const struct config_setting *setting;
+        struct setting_target to = {.object = check};
+        char why[256];
+
+        for (size_t i = 0; (setting = schema_check_setting_at(i)); i++)
+                if (strcmp(setting->section, "check mirror") == 0 && strcmp(setting->name, name) == 0)
+                        assert_int_equal(setting->type->parse(setting, &to, value, why, sizeof(why)), 0);
+}
+
 static void test_a_copy_may_lack_something_for_a_while(void **state)
 {
         static const struct {
@@ -340,9 +352,10 @@ static void test_a_copy_may_lack_something_for_a_while(void **state)
 
                 c.timeout = c.interval = c.quick = span_s(2);
                 c.port = (uint16_t)hostile_port(rows[i].server);
-                c.mirror.path = stage_text("/srv/www");
-                c.mirror.files = rows[i].files;
+                set_mirror_setting(&c, "path", "/srv/www");
+                set_mirror_setting(&c, "files", stage_text("%d", rows[i].files));
                 start(i, &c);
+                config_check_destroy(&c);
         }
         for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
