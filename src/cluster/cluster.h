@@ -430,11 +430,20 @@ const char *cluster_link_state_name(enum link_state s);
 const char *cluster_group_state_name(enum group_state s);
 const char *cluster_command_error_text(enum command_error e);
 
-/* Why a node or a group is in its state. Both members are empty if there is nothing to explain. */
+/* Why a node or a group is in its state. All members are empty if there is nothing to explain. */
 struct state_reason {
         enum reason_code code;
         char text[CLUSTER_TEXT_SIZE];
+        size_t advice_offset; /* where state_reason_add_advice() has appended to `text`, or 0 */
 };
+void state_reason_set(struct state_reason *reason, enum reason_code code, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+/* Appends a semicolon and what the operator should do. The next two functions separate the parts again. */
+void state_reason_add_advice(struct state_reason *reason, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+int state_reason_cause_length(const struct state_reason *reason);
+const char *state_reason_advice(const struct state_reason *reason);
+
 enum node_state cluster_node_status(const struct cluster *c, uint8_t node, instant now,
                                     struct state_reason *ret_reason);
 /* Returns the state of the group and the reason for it. Unlike cluster_group_state(), this function does not

@@ -68,16 +68,40 @@ const char *cluster_command_error_text(enum command_error e)
         return command_error_texts[e];
 }
 
-static void set_reason(struct state_reason *r, enum reason_code code, const char *format, ...)
-        __attribute__((format(printf, 3, 4)));
-static void set_reason(struct state_reason *r, enum reason_code code, const char *format, ...)
+#define ADVICE_SEPARATOR "; "
+
+void state_reason_set(struct state_reason *reason, enum reason_code code, const char *format, ...)
 {
         va_list args;
 
-        r->code = code;
+        reason->code = code;
+        reason->advice_offset = 0;
         va_start(args, format);
-        vsnprintf(r->text, sizeof(r->text), format, args);
+        vsnprintf(reason->text, sizeof(reason->text), format, args);
         va_end(args);
+}
+
+void state_reason_add_advice(struct state_reason *reason, const char *format, ...)
+{
+        va_list args;
+
+        append_formatted(reason->text, sizeof(reason->text), ADVICE_SEPARATOR);
+        reason->advice_offset = strlen(reason->text);
+        va_start(args, format);
+        vsnprintf(reason->text + reason->advice_offset, sizeof(reason->text) - reason->advice_offset, format,
+                  args);
+        va_end(args);
+}
+
+int state_reason_cause_length(const struct state_reason *reason)
+{
+        return (int)(reason->advice_offset ? reason->advice_offset - strlen(ADVICE_SEPARATOR)
+                                           : strlen(reason->text));
+}
+
+const char *state_reason_advice(const struct state_reason *reason)
+{
+        return reason->advice_offset ? reason->text + reason->advice_offset : "";
 }
 
 static bool is_online(const struct cluster *c, uint8_t node, instant now)
@@ -102,30 +126,31 @@ static void explain_offline(const struct cluster *c, uint8_t node, instant now, 
         const struct peer *p = &c->peer[node];
         char silent[DURATION_TEXT_SIZE];
 
-        if (c->state.document.member[node].fencing)
-                set_reason(r, CODE_FENCE_STARTED, "being fenced");
-        else if (fencing_is_node_off(c, node))
-                set_reason(r, CODE_NODE_OFF, "fenced, or confirmed to be off");
-        else if (detach_is_node_silent(c, node, now))
-                set_reason(
-                        r, CODE_NODE_DETACHED,
-                        "detached, so its groups are not monitored and do not fail over; start havend there");
-        else if (p->status.left)
-                set_reason(r, CODE_NODE_LEFT, "havend was stopped there");
-        else if (p->last_received.us && span_between(p->last_received, now).us < c->timing.dead.us)
-                set_reason(
-                        r, CODE_NODE_ONE_WAY,
-                        "its heartbeats arrive, but it does not receive this node's heartbeats; check the firewalls");
-        else if (p->fencing.failures)
-                set_reason(r, CODE_FENCE_FAILED,
-                           "unreachable, and fencing it failed; 'haven events' shows the cause");
-        else if (p->heard.us)
-                set_reason(r, CODE_NODE_UNREACHABLE,
-                           "no heartbeat for %s; check its power, its network and havend",
-                           duration_format(span_between(p->heard, now), silent));
-        else
-                set_reason(r, CODE_NODE_NEVER_SEEN,
-                           "no heartbeat received yet; check that havend runs there and is reachable");
+        if (c->state.document.member[node].fencing) {
+                state_reason_set(r, CODE_FENCE_STARTED, "being fenced");
+        } else if (fencing_is_node_off(c, node)) {
+                state_reason_set(r, CODE_NODE_OFF, "fenced, or confirmed to be off");
+        } else if (detach_is_node_silent(c, node, now)) {
+                state_reason_set(r, CODE_NODE_DETACHED,
+                                 "detached, so its groups are not monitored and do not fail over");
+                state_reason_add_advice(r, "start havend there");
+        } else if (p->status.left) {
+                state_reason_set(r, CODE_NODE_LEFT, "havend was stopped there");
+        } else if (p->last_received.us && span_between(p->last_received, now).us < c->timing.dead.us) {
+                state_reason_set(r, CODE_NODE_ONE_WAY,
+                                 "its heartbeats arrive, but it does not receive this node's heartbeats");
+                state_reason_add_advice(r, "check the firewalls");
+        } else if (p->fencing.failures) {
+                state_reason_set(r, CODE_FENCE_FAILED, "unreachable, and fencing it failed");
+                state_reason_add_advice(r, "'haven events' shows the cause");
+        } else if (p->heard.us) {
+                state_reason_set(r, CODE_NODE_UNREACHABLE, "no heartbeat for %s",
+                                 duration_format(span_between(p->heard, now), silent));
+                state_reason_add_advice(r, "check its power, its network and havend");
+        } else {
+                state_reason_set(r, CODE_NODE_NEVER_SEEN, "no heartbeat received yet");
+                state_reason_add_advice(r, "check that havend runs there and is reachable");
+        }
 }
 
 static void explain_online(const struct cluster *c, uint8_t node, instant now, struct state_reason *r)
@@ -133,35 +158,44 @@ static void explain_online(const struct cluster *c, uint8_t node, instant now, s
         const struct peer *p = &c->peer[node];
         bool self = is_self(c, node);
 
-        if (self ? !c->valid : p->status.invalid_voter)
-                set_reason(
-                        r, CODE_STATE_INVALID,
-                        "the node cannot vote, because its state file is missing or invalid; in an existing cluster, haven repairs this automatically; in a new cluster, run 'haven init' and restart havend");
-        else if (!self && p->status.members != cluster_membership_digest(c) &&
-                 p->status.config == c->settings->config)
-                set_reason(
+        if (self ? !c->valid : p->status.invalid_voter) {
+                state_reason_set(r, CODE_STATE_INVALID,
+                                 "the node cannot vote, because its state file is missing or invalid");
+                state_reason_add_advice(
+                        r,
+                        "in an existing cluster, haven repairs this automatically; in a new cluster, run 'haven init' and restart havend");
+        } else if (!self && p->status.members != cluster_membership_digest(c) &&
+                   p->status.config == c->settings->config) {
+                state_reason_set(
                         r, CODE_MEMBERS_DIFFER,
-                        "ignored, because 'haven init' has created a new cluster state on that node or on this one; see 'haven health'");
-        else if (!self && p->status.members != cluster_membership_digest(c))
-                set_reason(
+                        "ignored, because 'haven init' has created a new cluster state on that node or on this one");
+                state_reason_add_advice(r, "see 'haven health'");
+        } else if (!self && p->status.members != cluster_membership_digest(c)) {
+                state_reason_set(
                         r, CODE_MEMBERS_DIFFER,
-                        "ignored, because its configuration has a different node list or a different arbiter; use the same configuration file on all nodes");
-        else if (self && !is_voter(c, node) && is_isolated_since_start(c, now))
-                set_reason(
-                        r, CODE_VOTER_REMOVED,
-                        "removed from the cluster; stop havend here, or add this node to the configuration of all nodes and run 'haven reload'");
-        else if (self && is_isolated_since_start(c, now))
-                set_reason(
-                        r, CODE_NODE_ISOLATED,
-                        "no contact with any other node since havend started; check the network and the cluster key, and that the other nodes are running and list this node in their configuration");
-        else if (!is_voter(c, node))
-                set_reason(
-                        r, CODE_VOTE_PENDING,
-                        "has no vote yet; the node becomes a voting member after it has been added to the configuration of every voting node");
-        else if (persistence_has_write_error(c, node)) {
+                        "ignored, because its configuration has a different node list or a different arbiter");
+                state_reason_add_advice(r, "use the same configuration file on all nodes");
+        } else if (self && !is_voter(c, node) && is_isolated_since_start(c, now)) {
+                state_reason_set(r, CODE_VOTER_REMOVED, "removed from the cluster");
+                state_reason_add_advice(
+                        r,
+                        "stop havend here, or add this node to the configuration of all nodes and run 'haven reload'");
+        } else if (self && is_isolated_since_start(c, now)) {
+                state_reason_set(r, CODE_NODE_ISOLATED,
+                                 "no contact with any other node since havend started");
+                state_reason_add_advice(
+                        r,
+                        "check the network and the cluster key, and that the other nodes are running and list this node in their configuration");
+        } else if (!is_voter(c, node)) {
+                state_reason_set(r, CODE_VOTE_PENDING, "has no vote yet");
+                state_reason_add_advice(
+                        r,
+                        "the node becomes a voting member after it has been added to the configuration of every voting node");
+        } else if (persistence_has_write_error(c, node)) {
                 uint8_t error = self ? c->persistence.error : p->status.disk_error;
-                set_reason(r, CODE_STATE_UNWRITABLE, "cannot write its state: %s; it cannot vote until %s",
-                           cluster_disk_error_text(error), cluster_disk_error_remedy(error));
+                state_reason_set(r, CODE_STATE_UNWRITABLE, "cannot write its state: %s",
+                                 cluster_disk_error_text(error));
+                state_reason_add_advice(r, "it cannot vote until %s", cluster_disk_error_remedy(error));
         }
 }
 
@@ -171,8 +205,7 @@ enum node_state cluster_node_status(const struct cluster *c, uint8_t node, insta
         const struct member *m = &c->state.document.member[node];
         char left[DURATION_TEXT_SIZE];
 
-        ret_reason->code = CODE_NONE;
-        ret_reason->text[0] = '\0';
+        *ret_reason = (struct state_reason){CODE_NONE};
         if (!is_online(c, node, now)) {
                 explain_offline(c, node, now, ret_reason);
                 return NODE_OFFLINE;
@@ -183,7 +216,8 @@ enum node_state cluster_node_status(const struct cluster *c, uint8_t node, insta
         if (!m->standby)
                 return NODE_ONLINE;
         if (m->standby_left.us)
-                set_reason(ret_reason, CODE_STANDBY_TIMED, "for %s", duration_format(m->standby_left, left));
+                state_reason_set(ret_reason, CODE_STANDBY_TIMED, "for %s",
+                                 duration_format(m->standby_left, left));
         return NODE_STANDBY;
 }
 
@@ -228,14 +262,15 @@ static bool explain_stopped(const struct cluster *c, uint8_t g, const struct ass
 {
         if (a->admin == GROUP_DISABLED && epoch_is_none(a->epoch) &&
             c->settings->group[g].initial == CLUSTER_INITIAL_STOPPED)
-                set_reason(r, CODE_STOPPED_BY_OPERATOR,
-                           "starts out stopped (setting 'initial-state'); 'haven start %s' starts it",
-                           c->settings->group[g].name);
+                state_reason_set(r, CODE_STOPPED_BY_OPERATOR,
+                                 "starts out stopped (setting 'initial-state'); 'haven start %s' starts it",
+                                 c->settings->group[g].name);
         else if (a->admin == GROUP_DISABLED)
-                set_reason(r, CODE_STOPPED_BY_OPERATOR, "stopped by an operator; 'haven start %s' starts it",
-                           c->settings->group[g].name);
+                state_reason_set(r, CODE_STOPPED_BY_OPERATOR,
+                                 "stopped by an operator; 'haven start %s' starts it",
+                                 c->settings->group[g].name);
         else if (stopped_dependency_name(c, g)[0])
-                set_reason(
+                state_reason_set(
                         r, CODE_DEPENDENCY_STOPPED,
                         "stopped because it depends on %s, which an operator has stopped; 'haven start %s' starts both",
                         stopped_dependency_name(c, g), stopped_dependency_name(c, g));
@@ -283,7 +318,7 @@ static bool explain_address_conflict(const struct cluster *c, uint8_t g, struct 
 {
         if (!c->ownership[g].address_conflict)
                 return false;
-        set_reason(
+        state_reason_set(
                 r, CODE_ADDRESS_CONFLICT,
                 "duplicate IP address: another host uses the group's address; unless that host is an offline node, remove the address there ('haven events --all %s' identifies the host); haven keeps retrying",
                 c->settings->group[g].name);
@@ -304,7 +339,7 @@ static bool explain_standby(const struct cluster *c, uint8_t g, struct state_rea
                         node = cluster_node_name(c, group->node[i]);
         }
         if (node)
-                set_reason(
+                state_reason_set(
                         r, CODE_NO_ELIGIBLE_NODE,
                         "no node can run it now; see 'haven explain %s'; 'haven online %s' ends the standby of %s",
                         group->name, node, node);
@@ -323,11 +358,11 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
         uint8_t runner = a->run_mode == GROUP_SINGLE_OWNER ? NODE_NONE : everywhere_find_running_node(c, g);
         if (runner != NODE_NONE) {
                 if (c->settings->vacant & 1ULL << runner)
-                        set_reason(
+                        state_reason_set(
                                 r, CODE_LEAVING_EVERYWHERE,
                                 "the group used to run on all nodes and might still be running on a node that was removed from the cluster; if that node is permanently off, run 'haven confirm-off NODE'");
                 else
-                        set_reason(
+                        state_reason_set(
                                 r, CODE_LEAVING_EVERYWHERE,
                                 "the group used to run on all nodes, and %s has not confirmed that it stopped the group; start havend on that node, or, if it is lost, run 'haven apply --remove-node %s' and 'haven confirm-off %s'",
                                 cluster_node_name(c, runner), cluster_node_name(c, runner),
@@ -340,43 +375,40 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                 return GROUP_BLOCKED;
         if (p[g].to != NODE_NONE && p[g].reason != PLACEMENT_RETRY) {
                 if (!explain_address_conflict(c, g, r))
-                        set_reason(r, CODE_WAITING_FOR_CAPACITY,
-                                   "will start on %s as soon as that node has capacity",
-                                   cluster_node_name(c, p[g].to));
+                        state_reason_set(r, CODE_WAITING_FOR_CAPACITY,
+                                         "will start on %s as soon as that node has capacity",
+                                         cluster_node_name(c, p[g].to));
                 return GROUP_STOPPED;
         }
         if (p[g].reason == PLACEMENT_NO_NODE_READY && explain_not_ready(c, g, r))
                 return GROUP_STOPPED;
         if (p[g].reason == PLACEMENT_NO_CAPACITY) {
-                set_reason(r, CODE_NO_CAPACITY,
-                           "no eligible node has capacity for it; see 'haven explain %s'", name);
+                state_reason_set(r, CODE_NO_CAPACITY,
+                                 "no eligible node has capacity for it; see 'haven explain %s'", name);
                 return GROUP_STOPPED;
         }
         if (a->failed && c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_STOP) {
-                set_reason(
-                        r, CODE_MARKED_FAILED,
-                        "failed on %s and stays stopped (setting 'on-failure = stop'); fix the cause, then run 'haven clear %s'",
-                        cluster_node_name(c, (uint8_t)__builtin_ctzll(a->failed)), name);
+                state_reason_set(r, CODE_MARKED_FAILED,
+                                 "failed on %s and stays stopped (setting 'on-failure = stop')",
+                                 cluster_node_name(c, (uint8_t)__builtin_ctzll(a->failed)));
+                state_reason_add_advice(r, "fix the cause, then run 'haven clear %s'", name);
                 return GROUP_FAILED;
         }
         if (explain_standby(c, g, r))
                 return GROUP_STOPPED;
         if (cluster_is_retrying_group(c, g)) {
-                set_reason(
-                        r, CODE_MARKED_FAILED,
-                        "failed on every node that could run it; haven keeps trying, and 'haven clear %s' tries at once",
-                        name);
+                state_reason_set(r, CODE_MARKED_FAILED, "failed on every node that could run it");
+                state_reason_add_advice(r, "haven keeps trying, and 'haven clear %s' tries at once", name);
                 return GROUP_FAILED;
         }
         if (a->failed) {
-                set_reason(r, CODE_MARKED_FAILED,
-                           "failed on every node that could run it; fix the cause, then run 'haven clear "
-                           "%s'",
-                           name);
+                state_reason_set(r, CODE_MARKED_FAILED, "failed on every node that could run it");
+                state_reason_add_advice(r, "fix the cause, then run 'haven clear %s'", name);
                 return GROUP_FAILED;
         }
         if (!explain_address_conflict(c, g, r))
-                set_reason(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'", name);
+                state_reason_set(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'",
+                                 name);
         return GROUP_STOPPED;
 }
 
@@ -433,8 +465,8 @@ static void explain_unconfirmed_stop(const struct cluster *c, uint8_t g,
         char advice[CLUSTER_TEXT_SIZE];
 
         fencing_unconfirmed_stop_advice(c, g, unconfirmed, advice, sizeof(advice));
-        set_reason(r, CODE_RELEASE_UNCONFIRMED, "%s has not confirmed that it stopped this group; %s",
-                   cluster_node_name(c, unconfirmed->node), advice);
+        state_reason_set(r, CODE_RELEASE_UNCONFIRMED, "%s has not confirmed that it stopped this group; %s",
+                         cluster_node_name(c, unconfirmed->node), advice);
 }
 
 /* Explains that a group that is changing to `everywhere` waits for its former owner to stop it. Returns false
@@ -445,9 +477,9 @@ static bool explain_former_owner_wait(const struct cluster *c, uint8_t g, const 
         if (everywhere_may_run_on_all_nodes(a))
                 return false;
         if (a->unconfirmed_count == 0)
-                set_reason(r, CODE_ENTERING_EVERYWHERE,
-                           "will start on all of its nodes after %s has stopped it",
-                           cluster_node_name(c, a->from != NODE_NONE ? a->from : a->owner));
+                state_reason_set(r, CODE_ENTERING_EVERYWHERE,
+                                 "will start on all of its nodes after %s has stopped it",
+                                 cluster_node_name(c, a->from != NODE_NONE ? a->from : a->owner));
         else
                 explain_unconfirmed_stop(c, g, &a->unconfirmed[0], r);
         return true;
@@ -502,14 +534,14 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
         struct group_report h = cluster_group_report(c, a->owner, g);
 
         if (!is_online(c, a->owner, now) && instant_before(now, failover_delay_end(c, g, a->owner))) {
-                set_reason(
+                state_reason_set(
                         r, CODE_FAILOVER_DELAYED,
                         "%s is unreachable; waiting for that node to return (setting 'failover-delay'); run 'haven move %s' to fail over now",
                         cluster_node_name(c, a->owner), c->settings->group[g].name);
                 return GROUP_STARTING;
         }
         if (!is_online(c, a->owner, now)) {
-                set_reason(
+                state_reason_set(
                         r, CODE_OWNER_UNREACHABLE,
                         "%s is unreachable; the group fails over as soon as that node's permission to run groups expires (about one failure timeout)",
                         cluster_node_name(c, a->owner));
@@ -517,33 +549,36 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
         }
         if (h.state == OWNERSHIP_STOP_FAILED ||
             (a->from != NODE_NONE && cluster_group_report(c, a->from, g).state == OWNERSHIP_STOP_FAILED)) {
-                set_reason(r, CODE_STOP_FAILED,
-                           "could not be stopped on %s; stop it there manually ('haven events --all %s' "
-                           "shows the cause); haven retries every 10 s",
-                           cluster_node_name(c, h.state == OWNERSHIP_STOP_FAILED ? a->owner : a->from),
-                           c->settings->group[g].name);
+                state_reason_set(
+                        r, CODE_STOP_FAILED,
+                        "could not be stopped on %s; stop it there manually ('haven events --all %s' "
+                        "shows the cause); haven retries every 10 s",
+                        cluster_node_name(c, h.state == OWNERSHIP_STOP_FAILED ? a->owner : a->from),
+                        c->settings->group[g].name);
                 return GROUP_BLOCKED;
         }
         if (eligibility_lacks_prerequisite(eligibility_of_node(c, g, a->owner)))
                 explain_not_ready(c, g, r);
         bool current = epoch_equal(h.epoch, a->epoch);
         if (current && freeze_is_reported(&h) && !r->text[0])
-                set_reason(r, CODE_GROUP_FROZEN, "frozen on %s, and waiting to resume there",
-                           cluster_node_name(c, a->owner));
+                state_reason_set(r, CODE_GROUP_FROZEN, "frozen on %s, and waiting to resume there",
+                                 cluster_node_name(c, a->owner));
         if (current && h.state == OWNERSHIP_STARTED)
                 return GROUP_STARTED;
         if (a->from != NODE_NONE && !is_self(c, a->from) && is_online(c, a->from, now) &&
             !c->facts[g][a->from].configured) {
-                set_reason(r, CODE_GROUP_NOT_CONFIGURED,
-                           "%s has not confirmed that it stopped this group; %s",
-                           cluster_node_name(c, a->from), UNCONFIGURED_GROUP_ADVICE);
+                state_reason_set(r, CODE_GROUP_NOT_CONFIGURED,
+                                 "%s has not confirmed that it stopped this group; %s",
+                                 cluster_node_name(c, a->from), UNCONFIGURED_GROUP_ADVICE);
                 return GROUP_BLOCKED;
         }
-        if (failure_policy_blocks_group(c, g, a))
-                set_reason(
-                        r, CODE_MARKED_FAILED,
-                        "failed on %s and is left as it is (setting 'on-failure = block'); fix the cause, then run 'haven clear %s' to restart it",
-                        cluster_node_name(c, a->owner), c->settings->group[g].name);
+        if (failure_policy_blocks_group(c, g, a)) {
+                state_reason_set(r, CODE_MARKED_FAILED,
+                                 "failed on %s and is left as it is (setting 'on-failure = block')",
+                                 cluster_node_name(c, a->owner));
+                state_reason_add_advice(r, "fix the cause, then run 'haven clear %s' to restart it",
+                                        c->settings->group[g].name);
+        }
         if (current && h.state == OWNERSHIP_FAILED)
                 return GROUP_FAILED;
         if (current && h.state == OWNERSHIP_STOPPING)
@@ -558,11 +593,12 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
         migration_status(c, g, a, r);
         if (is_self(c, a->owner) && h.state < OWNERSHIP_STARTING && fencing_awaits_unfencing(c, g) &&
             !r->text[0])
-                set_reason(r, CODE_WAITING_FOR_STORAGE, "waiting for access to the storage (unfencing)");
+                state_reason_set(r, CODE_WAITING_FOR_STORAGE,
+                                 "waiting for access to the storage (unfencing)");
         if (!r->text[0] && h.state < OWNERSHIP_STARTING && a->from != NODE_NONE && a->from != a->owner &&
             cluster_group_state_on_node(c, g, a->from, now) == GROUP_STARTED)
-                set_reason(r, CODE_NONE, "still running on %s, until %s is ready to take over",
-                           cluster_node_name(c, a->from), cluster_node_name(c, a->owner));
+                state_reason_set(r, CODE_NONE, "still running on %s, until %s is ready to take over",
+                                 cluster_node_name(c, a->from), cluster_node_name(c, a->owner));
         return GROUP_STARTING;
 }
 
@@ -571,12 +607,12 @@ static enum group_state compute_group_state(const struct cluster *c, uint8_t gro
 {
         const struct assignment *a = group_assignment(c, group);
 
-        r->code = CODE_NONE;
-        r->text[0] = '\0';
+        *r = (struct state_reason){CODE_NONE};
         if (!a && !replication_is_supported(c) && replication_explain_if_blocked(c, group, a, r))
                 return GROUP_BLOCKED; /* The leader may run an older release that does not know the group. */
         if (!a) {
-                set_reason(r, CODE_NOT_PLACED, "no cluster leader has assigned the group to a node yet");
+                state_reason_set(r, CODE_NOT_PLACED,
+                                 "no cluster leader has assigned the group to a node yet");
                 return GROUP_STOPPED;
         }
         if (c->settings->group[group].everywhere)
@@ -617,13 +653,14 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
                 return state;
         if (ret_reason->code == CODE_OWNER_UNREACHABLE || ret_reason->code == CODE_FAILOVER_DELAYED) {
                 /* The owner may still run the group on the other side of a partition. */
-                set_reason(ret_reason, CODE_NO_QUORUM,
-                           "its active node %s is unreachable, and no failover is possible without a quorum",
-                           cluster_node_name(c, a->owner));
+                state_reason_set(
+                        ret_reason, CODE_NO_QUORUM,
+                        "its active node %s is unreachable, and no failover is possible without a quorum",
+                        cluster_node_name(c, a->owner));
                 return GROUP_BLOCKED;
         }
         if (a->owner != NODE_NONE && cluster_group_report(c, a->owner, group).freeze == FREEZE_DONE) {
-                set_reason(
+                state_reason_set(
                         ret_reason, CODE_NO_QUORUM,
                         "no quorum; the group is frozen on %s, and resumes when the quorum is restored unless another node has taken over",
                         cluster_node_name(c, a->owner));
@@ -632,7 +669,8 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
         /* An owner that this node can reach may have a quorum with nodes that this node cannot reach. */
         if (a->owner != NODE_NONE && cluster_group_report(c, a->owner, group).state >= OWNERSHIP_STARTING)
                 return state;
-        set_reason(ret_reason, CODE_NO_QUORUM, "no quorum; the group starts when the quorum is restored");
+        state_reason_set(ret_reason, CODE_NO_QUORUM,
+                         "no quorum; the group starts when the quorum is restored");
         return GROUP_STOPPED;
 }
 

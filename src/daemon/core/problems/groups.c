@@ -49,10 +49,10 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
                                                   : &problem_group_not_running;
         struct problem *p;
 
-        /* The reason can have the form "failed on NODE; ADVICE". In that case, do not repeat the word
-         * "failed", and drop the advice, because the problem has its own remedy. */
-        if (failed && strncmp(reason->text, "failed on ", strlen("failed on ")) == 0)
-                p = problem_raise(to, type, "%s has %.*s", to->group, (int)strcspn(reason->text, ";"),
+        /* The reason of a group with one owner says where the group has failed. Its advice is left out,
+         * because the problem has its own remedy. */
+        if (failed && !core->settings->group[group].everywhere)
+                p = problem_raise(to, type, "%s has %.*s", to->group, state_reason_cause_length(reason),
                                   reason->text);
         else
                 p = problem_raise(to, type, "%s %s %s%s%s%s%s", to->group,

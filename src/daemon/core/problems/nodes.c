@@ -12,24 +12,17 @@ static void raise_node_offline(const struct core *core, int node, struct state_r
                                const struct problem_sink *to)
 {
         core_key_mismatch_explain(core, node, to->now, reason);
-        const char *advice = strstr(reason->text, "; ");
-        /* The texts of these reasons have the form "CAUSE; ADVICE". Use that advice instead of the problem's
-         * default remedy. */
-        if (advice && (reason->code == CODE_KEY_MISMATCH || reason->code == CODE_CLUSTER_MISMATCH ||
-                       reason->code == CODE_NODE_ONE_WAY)) {
-                struct problem *p = problem_raise(to, &problem_node_offline, "%s is offline: %.*s", to->node,
-                                                  (int)(advice - reason->text), reason->text);
-                problem_set_remedy(p, "%s", advice + strlen("; "));
-                return;
-        }
         /* For an unreachable node, use a fixed text. The reason's own text contains a duration, so the
          * problem would change, and be sent to the other nodes again, every second. */
-        const char *cause =
-                reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text;
+        if (reason->code == CODE_NODE_UNREACHABLE)
+                state_reason_set(reason, reason->code, "no heartbeats arrive from it");
         struct problem *p = problem_raise(to, &problem_node_offline, "%s is offline: %.*s", to->node,
-                                          (int)strcspn(cause, ";"), cause);
-        if (reason->code != CODE_NODE_LEFT && reason->code != CODE_FENCE_STARTED &&
-            reason->code != CODE_FENCE_FAILED && core_inspection_node_answers_ping(core, node))
+                                          state_reason_cause_length(reason), reason->text);
+        if (reason->code == CODE_KEY_MISMATCH || reason->code == CODE_CLUSTER_MISMATCH ||
+            reason->code == CODE_NODE_ONE_WAY)
+                problem_set_remedy(p, "%s", state_reason_advice(reason));
+        else if (reason->code != CODE_NODE_LEFT && reason->code != CODE_FENCE_STARTED &&
+                 reason->code != CODE_FENCE_FAILED && core_inspection_node_answers_ping(core, node))
                 problem_set_remedy(
                         p,
                         "%s answers a ping: start havend there, or open UDP port %u in the firewall of both nodes",
@@ -73,13 +66,13 @@ static void raise_node_detached(bool online, const struct problem_sink *to)
                         to->node, to->node, to->node);
 }
 
-/* Raises the problem that an online node has no vote. The reason's text is cut at the semicolon, because the
- * rest is advice and the problem has its own remedy. */
+/* Raises the problem that an online node has no vote. The reason's advice is left out, because the
+ * problem has its own remedy. */
 static void raise_cannot_vote(const struct state_reason *reason, bool config_equal,
                               const struct problem_sink *to)
 {
         struct problem *p = problem_raise(to, &problem_node_cannot_vote, "%s: %.*s", to->node,
-                                          (int)strcspn(reason->text, ";"), reason->text);
+                                          state_reason_cause_length(reason), reason->text);
 
         if (reason->code == CODE_STATE_INVALID)
                 problem_set_remedy(

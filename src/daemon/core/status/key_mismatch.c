@@ -14,16 +14,16 @@
 static void describe_mismatch(const struct core *core, enum packet_result why, struct state_reason *reason)
 {
         if (why == PACKET_OTHER_CLUSTER) {
-                reason->code = CODE_CLUSTER_MISMATCH;
-                text_copy(
-                        reason->text, sizeof(reason->text),
-                        "uses a different cluster name; use the same configuration on all nodes and restart havend on each node where the name changed");
+                state_reason_set(reason, CODE_CLUSTER_MISMATCH, "uses a different cluster name");
+                state_reason_add_advice(
+                        reason,
+                        "use the same configuration on all nodes and restart havend on each node where the name changed");
                 return;
         }
-        reason->code = CODE_KEY_MISMATCH;
-        text_format(
-                reason->text, sizeof(reason->text),
-                "uses a different cluster key; make %s identical on all nodes and run 'haven reload' on each node where the file changed",
+        state_reason_set(reason, CODE_KEY_MISMATCH, "uses a different cluster key");
+        state_reason_add_advice(
+                reason,
+                "make %s identical on all nodes and run 'haven reload' on each node where the file changed",
                 core->config->key_path);
 }
 
