@@ -67,7 +67,7 @@ static uint64_t assigned_nodes(const struct model *m, uint8_t g)
                 return p->to == NODE_NONE ? 0 : usable & 1ULL << p->to;
         uint64_t nodes = m->running[g] & usable;
         for (uint8_t i = 0; i < group->node_count; i++)
-                if (!group->instances || __builtin_popcountll(nodes) < group->instances)
+                if (!group->policy.instances || __builtin_popcountll(nodes) < group->policy.instances)
                         nodes |= usable & 1ULL << group->node[i];
         return nodes;
 }

@@ -229,11 +229,11 @@ static void test_on_stop_failure_fence(struct scenario_context *s)
         }
 #define TWO_INSTANCES_CONFIG                                                                                 \
         {                                                                                                    \
-                .nodes = 3, .groups = 3, .everywhere = true, .instances = 2, .failures_persist = true        \
+                .nodes = 3, .groups = 3, .everywhere = true, .policy.instances = 2, .failures_persist = true \
         }
 #define ON_FAILURE_CONFIG(what, ...)                                                                         \
         {                                                                                                    \
-                .failures_persist = true, .on_failure = CLUSTER_ON_FAILURE_##what, __VA_ARGS__               \
+                .failures_persist = true, .policy.on_failure = ON_FAILURE_##what, __VA_ARGS__                \
         }
 
 const struct scenario scenarios_group_policies[] = {
@@ -287,14 +287,14 @@ const struct scenario scenarios_group_policies[] = {
          test_no_fencing_without_witness},
         {"on-stop-failure-fence",
          "'on-stop-failure = fence' fences a node that cannot stop a group, even the leader",
-         {.nodes = 3, .exclusive_data = true, .fence = true, .fences_after_stop_failure = true},
+         {.nodes = 3, .exclusive_data = true, .fence = true, .policy.on_stop_failure = STOP_FAILURE_FENCE},
          test_on_stop_failure_fence},
         {"on-stop-failure-fence-pair",
          "with the fence arbiter, 'on-stop-failure = fence' fences a node that cannot stop a group",
          {.nodes = 2,
           .exclusive_data = true,
           .fence = true,
-          .fences_after_stop_failure = true,
+          .policy.on_stop_failure = STOP_FAILURE_FENCE,
           .arbiter = &arbiter_fence},
          test_on_stop_failure_fence},
         {0}};

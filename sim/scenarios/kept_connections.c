@@ -58,15 +58,15 @@ static void test_keeper_takes_over_after_a_failure(struct scenario_context *s)
 const struct scenario scenarios_kept_connections[] = {
         {"moves-do-not-wait-for-kept-connections",
          "a group moves on, and back, while its former owners keep connections",
-         {.nodes = 3, .keep_connections = KEEP_TIME},
+         {.nodes = 3, .policy.keep_connections = KEEP_TIME},
          test_moves_do_not_wait_for_kept_connections},
         {"kept-connections-end-with-the-lease",
          "a node that loses its lease gives up the connections that it keeps",
-         {.nodes = 3, .keep_connections = KEEP_TIME},
+         {.nodes = 3, .policy.keep_connections = KEEP_TIME},
          test_kept_connections_end_with_the_lease},
         {"keeper-takes-over-after-a-failure",
          "a node that keeps connections takes the group back when the new owner fails",
-         {.nodes = 3, .keep_connections = KEEP_TIME},
+         {.nodes = 3, .policy.keep_connections = KEEP_TIME},
          test_keeper_takes_over_after_a_failure},
         {0},
 };

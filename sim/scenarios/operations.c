@@ -266,7 +266,7 @@ const struct scenario scenarios_operations[] = {
          test_flapping_link},
         {"group-fails-everywhere-then-clear",
          "a group that has failed on every node stays stopped until 'haven clear' is run",
-         {.nodes = 3, .failures_persist = true, .gives_up = true},
+         {.nodes = 3, .failures_persist = true, .policy.gives_up = true},
          test_group_fails_on_every_node},
         {"unfit-carrier-moves-at-once",
          "a group leaves a degraded node without waiting for the failure timeout",

@@ -142,7 +142,7 @@ static void set_up_scenario(struct scenario_context *s, const struct scenario *w
                          /* The older haven release does not support replicated data, so group0 cannot
                           * start. */
                          !what->config.replicated;
-        if (what->config.initial != CLUSTER_INITIAL_STARTED || what->config.initial_standby)
+        if (what->config.policy.initial_state != INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));
         else if (knows_all)
                 scenario_expect_settled_within(s, span_s(20));

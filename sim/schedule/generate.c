@@ -56,7 +56,7 @@ static void adjust_constraints(const struct schedule_options *o, uint64_t kind, 
         if (c->replicated)
                 c->constraints &= CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER;
         if (o->dependents && c->everywhere)
-                c->instances = (uint8_t)(1 + kind / 59 % 2);
+                c->policy.instances = (uint8_t)(1 + kind / 59 % 2);
         else if (o->dependents && c->groups == 3)
                 c->constraints |= CONSTRAINT_AFTER | CONSTRAINT_RESTART;
 }
@@ -140,7 +140,7 @@ struct world_config schedule_generate_world_config(const struct schedule_options
                 c.initial_variant = c.replicated && kind / 73 % 2; /* group0 does not fail back */
         }
         if (!c.replicated && !c.exclusive_data && kind / 79 % 3 == 0)
-                c.keep_connections = span_s(2);
+                c.policy.keep_connections = span_s(2);
         c.failures_persist = o->recovery;
         c.remote_start = o->recovery && kind / 83 % 3 == 0;
         c.old_release = o->recovery ? 0 : c.old_release;

@@ -394,7 +394,7 @@ static int64_t measure_failover(struct schedule *s, uint8_t group)
 static void check_everywhere_after_rejoin(struct schedule *s, unsigned were_off)
 {
         uint8_t g = single_owner_group_count(s);
-        unsigned limit = s->c.instances, stayed = s->c.nodes - were_off;
+        unsigned limit = s->c.policy.instances, stayed = s->c.nodes - were_off;
         unsigned missing = !limit || limit >= s->c.nodes ? were_off : limit > stayed ? limit - stayed : 0;
 
         if (world_move_count(s->w, g) != missing || world_time_without_holder(s->w, g).us)

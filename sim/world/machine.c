@@ -32,6 +32,26 @@ static bool variant_runs_everywhere(const struct world_config *c, uint32_t file,
                c->everywhere == !(file & VARIANT_INVERT_RUN_ON_ALL_NODES);
 }
 
+static struct group_policy make_group_policy(const struct world_config *c, uint32_t file, uint8_t g)
+{
+        struct group_policy policy = c->policy;
+
+        policy.failback = (g + (file & 1)) % 2 ? FAILBACK_MANUAL : FAILBACK_AUTO;
+        policy.forgive_after = c->failures_persist ? SPAN_ZERO : span_s(5);
+        policy.load = 1;
+        if (variant_runs_everywhere(c, file, g))
+                policy.keep_connections = SPAN_ZERO;
+        else
+                policy.instances = 0;
+        if (g != 2)
+                policy.initial_state = INITIAL_STARTED;
+        if (g != 0) {
+                policy.on_failure = ON_FAILURE_RESTART;
+                policy.on_stop_failure = STOP_FAILURE_BLOCK;
+        }
+        return policy;
+}
+
 static void make_group_settings(const struct world_config *c, uint32_t file, uint8_t g,
                                 struct cluster_group *group)
 {
@@ -44,7 +64,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         group->sync_replicas_max = group->replicated && c->one_sync_replica;
         group->freeze_timeout = group->exclusive_data || group->everywhere ? SPAN_ZERO : c->freeze_timeout;
         group->unresumable = c->uses_epoch;
-        group->failover_delay = c->failover_delay;
+        group->policy = make_group_policy(c, file, g);
         group->remote_start = c->remote_start;
         if (group->replicated && !(file & VARIANT_DEFAULT_REPLICA_MODES)) {
                 group->asynchronous = c->asynchronous;
@@ -65,16 +85,11 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
                 for (uint8_t i = 0, n = group->node_count--, to = 0; i < n; i++)
                         if (group->node[i] != c->nodes - 1)
                                 group->node[to++] = group->node[i];
-        group->failback = (g + (file & 1)) % 2 ? FAILBACK_NEVER : FAILBACK_IMMEDIATE;
-        group->forgive_after = c->failures_persist ? SPAN_ZERO : span_s(5);
-        group->load = 1;
-        group->keeps_connections = c->keep_connections.us && !group->everywhere;
         group->migrates = c->migrates && g == 0;
         if (c->constraints & CONSTRAINT_SAME_NODE && g < 2)
                 group->with = 3;
         group->inherits_placement = c->constraints & CONSTRAINT_SAME_NODE && g == 1;
         group->follows = group->inherits_placement ? 1 : 0;
-        group->gives_up = c->gives_up;
         group->definition = 1 + file;
         if (c->constraints & CONSTRAINT_APART && g % 2 == 0)
                 group->apart = 5 & ~(1U << g);
@@ -82,10 +97,6 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
                 group->after = 1;
         group->restart_with = c->constraints & CONSTRAINT_RESTART ? group->after : 0;
         group->stop_with = c->constraints & CONSTRAINT_STOP && g == 1 ? 1 : 0;
-        group->instances = group->everywhere ? c->instances : 0;
-        group->initial = g == 2 ? c->initial : CLUSTER_INITIAL_STARTED;
-        group->on_failure = g == 0 ? c->on_failure : CLUSTER_ON_FAILURE_MOVE;
-        group->fences_after_stop_failure = g == 0 && c->fences_after_stop_failure;
 }
 
 /* Applies the settings that depend on the haven release. All differences for rolling upgrades are defined
@@ -432,7 +443,7 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
         if (a->release_early || a->keep_connections)
                 schedule_group_result(w, m, a->group, span_min(took, span_ms(1)), CLUSTER_EV_RELEASED);
         if (a->keep_connections)
-                took = span_add(took, w->config.keep_connections);
+                took = span_add(took, w->config.policy.keep_connections);
         schedule_group_result(w, m, a->group, took,
                               world_random_bool(w, m->faults.stop_fails) ? CLUSTER_EV_STOP_FAILED
                                                                          : CLUSTER_EV_STOPPED);

@@ -302,7 +302,7 @@ static bool is_in_group_node_list(const struct world *w, const struct machine *m
  * limit of instances, and on no other node. */
 static bool is_everywhere_group_settled(const struct world *w, uint8_t g)
 {
-        int listed = 0, running = 0, limit = w->config.instances;
+        int listed = 0, running = 0, limit = w->config.policy.instances;
 
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];

@@ -61,12 +61,14 @@ struct world_config {
         span start_max, stop_max; /* longest time to start and to stop a group */
         double start_fails;
         span start_min; /* added to each start, but not to the resumption of a frozen group */
-        /* The settings `freeze-timeout` and `failover-delay` of all groups that have a single owner. */
-        span freeze_timeout, failover_delay;
-        span keep_connections; /* the setting of all groups that have a single owner; connections last that long */
-        bool uses_epoch;       /* Each group has a process that uses HAVEN_EPOCH as a fencing token. */
-        bool remote_start;             /* a cloud provider moves the addresses of the groups */
-        double drift;                  /* maximum drift of a node's clock, normally 0.01 */
+        /* The settings of all groups. `on_failure` and `on_stop_failure` apply only to group0, and
+         * `initial_state` only to group2. The simulator chooses `failback`, `forgive_after` and `load`. */
+        struct group_policy policy;
+        /* The setting `freeze-timeout` of all groups that have a single owner. */
+        span freeze_timeout;
+        bool uses_epoch;   /* Each group has a process that uses HAVEN_EPOCH as a fencing token. */
+        bool remote_start; /* a cloud provider moves the addresses of the groups */
+        double drift;      /* maximum drift of a node's clock, normally 0.01 */
         double clock[WORLD_NODES_MAX]; /* drift of each node's clock, -0.01 to 0.01; 0: random */
         /* The groups have data that only one node may use at a time, so a failover needs proof that the owner
          * has stopped. */
@@ -93,18 +95,13 @@ struct world_config {
         bool locks;           /* a program on each node may request the lock */
         /* The last group runs on all nodes. Requires at least two groups, and `constraints` must be 0. */
         bool everywhere;
-        uint8_t instances;                  /* maximum instances of the `everywhere` group; 0: no limit */
-        enum cluster_initial_state initial; /* initial state of group2 */
-        uint32_t initial_variant;           /* initial configuration, as for world_configure_node() */
-        uint64_t initial_standby;           /* bit i: node i starts in standby */
-        enum cluster_on_failure on_failure; /* the setting `on-failure` of group0 */
-        bool migrates; /* group0 is a guest that supports live migration; requires `exclusive_data` */
-        bool fences_after_stop_failure; /* group0 has `on-stop-failure = fence` */
-        bool gives_up;                  /* setting `give-up` */
-        bool failures_persist;          /* failure records last until `haven clear` */
-        uint64_t founders;              /* bit i: node i is an initial member; 0: all nodes are */
-        bool collect_log;               /* collect the event log for world_drain_log() */
-        FILE *trace;                    /* destination of a detailed trace; NULL: none */
+        uint32_t initial_variant; /* initial configuration, as for world_configure_node() */
+        uint64_t initial_standby; /* bit i: node i starts in standby */
+        bool migrates;         /* group0 is a guest that supports live migration; requires `exclusive_data` */
+        bool failures_persist; /* failure records last until `haven clear` */
+        uint64_t founders;     /* bit i: node i is an initial member; 0: all nodes are */
+        bool collect_log;      /* collect the event log for world_drain_log() */
+        FILE *trace;           /* destination of a detailed trace; NULL: none */
 };
 
 #define CONSTRAINT_SAME_NODE 1U  /* group1 runs on the same node as group0 */

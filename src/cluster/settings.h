@@ -5,6 +5,7 @@
 
 #include "base/instant.h"
 #include "cluster/document.h"
+#include "cluster/group_policy.h"
 #include "cluster/timing/timing.h"
 
 #include <stdbool.h>
@@ -17,21 +18,6 @@
 #define CLUSTER_LINKS_MAX 8
 #define CLUSTER_NAME_SIZE 32
 
-enum cluster_failback { FAILBACK_IMMEDIATE, FAILBACK_NEVER, FAILBACK_DELAYED };
-
-/* What the leader does about a group that has failed while running, after any local restarts
- * (groups/failure_policy.c). */
-enum cluster_on_failure {
-        CLUSTER_ON_FAILURE_MOVE,
-        CLUSTER_ON_FAILURE_STOP,
-        CLUSTER_ON_FAILURE_BLOCK,
-        CLUSTER_ON_FAILURE_FENCE,
-        CLUSTER_ON_FAILURE_STANDBY,
-};
-
-/* The state in which a newly configured group begins (setting `initial-state`). */
-enum cluster_initial_state { CLUSTER_INITIAL_STARTED, CLUSTER_INITIAL_STOPPED, CLUSTER_INITIAL_MAINTENANCE };
-
 /* The configuration of one group. */
 struct cluster_group {
         char name[CLUSTER_NAME_SIZE];
@@ -41,18 +27,12 @@ struct cluster_group {
         /* Preference score of each entry in `node`, before the penalties of failing health checks are
          * subtracted. */
         uint16_t preference[CLUSTER_NODES_MAX];
-        enum cluster_failback failback;
-        span failback_after; /* delay for FAILBACK_DELAYED */
-        /* How long the group stays marked as failed on a node; 0 means until `haven clear`. */
-        span forgive_after;
-        bool gives_up;       /* a failure record excludes its node, instead of ranking it last */
+        struct group_policy policy;
         uint32_t definition; /* digest of the group's section in the configuration; 0 if unknown */
         /* How long the group's processes may stay frozen after a loss of the lease or the network
          * (freeze/freeze.h). With 0, the group is stopped instead of frozen. */
         span freeze_timeout;
-        bool keeps_connections; /* the setting `keep-connections` is not 0s */
-        span failover_delay;    /* how long after the owner's last heartbeat a failover may begin */
-        bool mirrors;           /* the group replicates directories */
+        bool mirrors; /* the group replicates directories */
         /* The group has a program without `resumable = yes`. If frozen, the group cannot resume under another
          * epoch, because the program's memory and its HAVEN_EPOCH would be outdated. */
         bool unresumable;
@@ -63,16 +43,13 @@ struct cluster_group {
         /* Only one node may use the group's data at a time. A failover therefore needs proof that the former
          * owner has stopped (rules 14 and 15). */
         bool exclusive_data;
-        bool accept_split; /* setting `accept-split`: the operator accepts the risk of split brain */
-        bool everywhere;   /* runs on all of its nodes at once, without a lease (groups/everywhere.c) */
+        bool everywhere; /* runs on all of its nodes at once, without a lease (groups/everywhere.c) */
         /* This group is colocated with another group through its `with` setting, and uses that group's node
          * list and failback setting. */
         bool inherits_placement;
         /* This entry is a cluster-wide lock that a program has requested, not a configured group
          * (groups/lock.c). */
         bool lock;
-        uint16_t load;    /* how much of a node's capacity the group uses */
-        int16_t priority; /* groups with a higher priority are placed first */
         /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot
          * also have `exclusive_data` or `everywhere` set. */
         bool replicated;
@@ -88,13 +65,7 @@ struct cluster_group {
         uint64_t promoted_by_move;
         /* The primary acknowledges no write while it has no synchronous replica (replication rule K11). */
         bool strict;
-        enum cluster_initial_state initial;
-        enum cluster_on_failure on_failure;
         bool migrates; /* a switchover is a live migration, if possible (groups/migration.c) */
-        bool fences_after_stop_failure;
-        /* For a group with `everywhere`: the maximum number of nodes that run it at once
-         * (groups/instances.c); 0 means no limit. */
-        uint8_t instances;
         /* The remaining fields are masks of group indices. `with` and `apart` are symmetric. */
         /* Groups that must run on the same node as this group. The mask may include this group, but never
          * includes a group that runs everywhere. */

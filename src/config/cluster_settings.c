@@ -8,25 +8,6 @@
 
 #include <string.h>
 
-static const enum cluster_failback failback_map[] = {
-        [FAILBACK_AUTO] = FAILBACK_IMMEDIATE,
-        [FAILBACK_MANUAL] = FAILBACK_NEVER,
-        [FAILBACK_AFTER] = FAILBACK_DELAYED,
-};
-
-static const enum cluster_on_failure failure_action_map[] = {
-        [ON_FAILURE_RESTART] = CLUSTER_ON_FAILURE_MOVE,    [ON_FAILURE_MOVE] = CLUSTER_ON_FAILURE_MOVE,
-        [ON_FAILURE_STOP] = CLUSTER_ON_FAILURE_STOP,       [ON_FAILURE_BLOCK] = CLUSTER_ON_FAILURE_BLOCK,
-        [ON_FAILURE_IGNORE] = CLUSTER_ON_FAILURE_MOVE,     [ON_FAILURE_FENCE] = CLUSTER_ON_FAILURE_FENCE,
-        [ON_FAILURE_STANDBY] = CLUSTER_ON_FAILURE_STANDBY,
-};
-
-static const enum cluster_initial_state initial_state_map[] = {
-        [INITIAL_STARTED] = CLUSTER_INITIAL_STARTED,
-        [INITIAL_STOPPED] = CLUSTER_INITIAL_STOPPED,
-        [INITIAL_MAINTENANCE] = CLUSTER_INITIAL_MAINTENANCE,
-};
-
 static void fill_replication_settings(const struct config *c, const struct config_resource *copy,
                                       struct cluster_group *to)
 {
@@ -56,30 +37,18 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->node_count = (uint8_t)from->node_count;
         memcpy(to->node, from->node, from->node_count);
         memcpy(to->preference, from->preference, from->preference_count * sizeof(from->preference[0]));
-        to->failback = failback_map[from->failback];
-        to->failback_after = from->failback_after;
-        to->forgive_after = from->forgive_after;
-        to->gives_up = from->gives_up;
+        to->policy = from->policy;
         to->definition = from->digest;
         to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
-        to->keeps_connections = from->keep_connections.us > 0;
         to->unresumable = config_group_is_unresumable(from);
-        to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
         for (size_t i = 0; i < from->resource_count; i++) {
                 to->promotable |= config_as_ocf(&from->resource[i])->promotable;
                 to->remote_start |= config_as_address(&from->resource[i])->provider.type != PROVIDER_NONE;
         }
         to->exclusive_data = from->exclusive == EXCLUSIVE_DATA && !config_disks_fence_old_owner(c, from);
-        to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;
-        to->instances = (uint8_t)from->instances;
-        to->initial = initial_state_map[from->initial_state];
-        to->on_failure = failure_action_map[from->on_failure];
-        to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
-        to->load = (uint16_t)from->load;
         to->migrates = from->resource_count == 1 && config_as_ocf(&from->resource[0])->live_migration;
-        to->priority = (int16_t)from->priority;
         fill_replication_settings(c, config_replicated_resource(from), to);
 }
 

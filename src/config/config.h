@@ -8,6 +8,7 @@
 
 #include "base/instant.h"
 #include "base/net/ip.h"
+#include "cluster/group_policy.h"
 #include "config/check.h"
 #include "config/maximums.h"
 #include "config/resource.h"
@@ -133,21 +134,6 @@ struct config_fence {
         bool unfence;    /* Each node enables its own storage access when havend starts. */
 };
 
-enum stop_failure_action { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };
-
-/* The reaction to a failed resource. Only ON_FAILURE_RESTART restarts the resource on the same node. */
-enum failure_action {
-        ON_FAILURE_RESTART,
-        ON_FAILURE_MOVE,
-        ON_FAILURE_STOP,
-        ON_FAILURE_BLOCK,
-        ON_FAILURE_IGNORE,
-        ON_FAILURE_FENCE,
-        ON_FAILURE_STANDBY,
-};
-
-enum initial_state { INITIAL_STARTED, INITIAL_STOPPED, INITIAL_MAINTENANCE };
-enum failback_policy { FAILBACK_AUTO, FAILBACK_MANUAL, FAILBACK_AFTER };
 enum exclusive_mode { EXCLUSIVE_ADDRESS, EXCLUSIVE_DATA };
 
 struct config_group {
@@ -159,27 +145,15 @@ struct config_group {
         /* Number of scores in `preference`; if 0, only the order of `node` expresses preference. */
         size_t preference_count;
         uint16_t preference[NODES_MAX];
-        enum failback_policy failback;
-        span failback_after;
+        struct group_policy policy;
         int restart_max; /* Number of local restarts allowed in `restart_window`. */
         span restart_window;
-        /* Time after which a recorded failure is forgotten; 0 keeps it until `haven clear`. */
-        span forgive_after;
-        bool gives_up;   /* The group is not retried on a node that has a failure record. */
         uint32_t digest; /* Digest of the group's canonical text. Never 0. */
-        span freeze_timeout, failover_delay;
-        span keep_connections;
+        span freeze_timeout;
         enum exclusive_mode exclusive;
-        bool accept_split;
-        enum initial_state initial_state;
-        enum failure_action on_failure;
-        enum stop_failure_action on_stop_failure;
         /* Conditions on node attributes. The list `node` is already filtered and sorted by them. */
         char **require, **prefer;
-        int load;        /* How much of a node's `capacity` the group uses. */
-        int priority;    /* Higher priorities are placed first. */
         bool everywhere; /* Runs on all of its nodes at once. */
-        int instances;   /* Maximum number of nodes that run an `everywhere` group; 0 for no limit. */
         /* Placement constraints, as lists of the names of other groups. */
         char **with;         /* Runs on the same node as these groups. */
         char **apart;        /* Never shares a node with these groups. */

@@ -568,7 +568,7 @@ REMOVALS = [
     ("availability: a failure record excludes its node", "V1", "src/cluster/placement/eligibility.c",
      "eligibility_is_usable(p) && retry_is_due(c, g, node)", "false", AVAILABILITY),
     ("availability: a check that fails everywhere stops the group", "V2", "src/cluster/placement/retry.c",
-     "if (!retry_is_enabled(c, g) || group->on_failure != CLUSTER_ON_FAILURE_MOVE)", "if (true)", AVAILABILITY),
+     "if (!retry_is_enabled(c, g) || !group_policy_moves_on_failure(&group->policy))", "if (true)", AVAILABILITY),
     ("availability: a changed definition keeps its failures", "V3", "src/cluster/placement/retry.c",
      "r->outdated_start = UINT64_MAX;", "r->outdated_start = 0;", AVAILABILITY),
     ("availability: a failed dependent stops its main group", "V4", "src/cluster/placement/placement.c",

@@ -114,7 +114,7 @@ void fencing_unconfirmed_stop_advice(const struct cluster *c, uint8_t group, con
 static bool has_exclusive_data(const struct cluster *c, const struct cluster_group *g)
 {
         return g->exclusive_data && !g->everywhere &&
-               !(g->accept_split && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK);
+               !(g->policy.accept_split && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK);
 }
 
 static bool uses_unfencing(const struct cluster *c, uint8_t node)
@@ -169,7 +169,7 @@ static void add_unconfirmed_stop(const struct cluster *c, uint8_t g, struct assi
  * are online (leader_find_or_add_group()), and cannot start before that. */
 static bool group_awaits_maintenance_support(const struct cluster *c, uint8_t g)
 {
-        return !group_assignment(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
+        return !group_assignment(c, g) && c->settings->group[g].policy.initial_state == INITIAL_MAINTENANCE &&
                c->state.document.feature_level < FEATURE_MAINTENANCE;
 }
 

@@ -59,9 +59,9 @@ bool park_should_keep_frozen(const struct cluster *c, uint8_t g)
         if (!is_self(c, p.to))
                 return false;
         if (p.reason == PLACEMENT_FAILBACK)
-                return lead->failback_after.us < c->settings->group[g].freeze_timeout.us;
+                return lead->policy.failback_after.us < c->settings->group[g].freeze_timeout.us;
         const struct assignment *a = group_assignment(c, g);
-        return lead->failback != FAILBACK_NEVER || p.unit != 1ULL << g || (a && is_self(c, a->owner));
+        return lead->policy.failback != FAILBACK_MANUAL || p.unit != 1ULL << g || (a && is_self(c, a->owner));
 }
 
 void park_begin(struct cluster *c, uint8_t g)

@@ -156,7 +156,7 @@ static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment
         if (c->ownership[g].state == OWNERSHIP_FAILED || !a || a->run_mode != GROUP_EVERYWHERE)
                 return true;
         return !keep_needs_instance(c, g) &&
-               ((c->settings->group[g].instances && a->admin == GROUP_ENABLED) ||
+               ((c->settings->group[g].policy.instances && a->admin == GROUP_ENABLED) ||
                 !start_order_has_active_dependent(c, g, a->admin == GROUP_ENABLED));
 }
 

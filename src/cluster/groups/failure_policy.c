@@ -61,7 +61,8 @@ static bool can_fence(const struct cluster *c, uint8_t node)
 
 bool failure_policy_fences_failed_stop(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        return c->settings->group[g].fences_after_stop_failure && has_failed_to_stop_on(c, g, node);
+        return c->settings->group[g].policy.on_stop_failure == STOP_FAILURE_FENCE &&
+               has_failed_to_stop_on(c, g, node);
 }
 
 const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node)
@@ -70,10 +71,10 @@ const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node)
                 const struct cluster_group *group = &c->settings->group[g];
                 if (maintenance_is_unmanaged_on(c, g, node))
                         continue;
-                if (group->fences_after_stop_failure && has_failed_to_stop_on(c, g, node) &&
-                    can_fence(c, node))
+                if (group->policy.on_stop_failure == STOP_FAILURE_FENCE &&
+                    has_failed_to_stop_on(c, g, node) && can_fence(c, node))
                         return "a group could not be stopped there (setting 'on-stop-failure = fence')";
-                if (group->on_failure == CLUSTER_ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
+                if (group->policy.on_failure == ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
                     can_fence(c, node))
                         return "a group has failed there (setting 'on-failure = fence')";
         }
@@ -82,7 +83,7 @@ const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node)
 
 bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_BLOCK && a->owner != NODE_NONE &&
+        return c->settings->group[g].policy.on_failure == ON_FAILURE_BLOCK && a->owner != NODE_NONE &&
                has_failed_on(c, g, a->owner) &&
                epoch_equal(cluster_group_report(c, a->owner, g).epoch, a->epoch);
 }
@@ -91,7 +92,7 @@ bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struc
  * failing, the group is stopped and moved in the ordinary way. */
 static bool waits_for_fencing(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        return c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
+        return c->settings->group[g].policy.on_failure == ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
                can_fence(c, node) && c->peer[node].fencing.failures < 2 &&
                (c->peer[node].fencing.running || fencing_is_node_off(c, node) ||
                 !cluster_fence_limit_reached(c, node, c->now));
@@ -102,7 +103,7 @@ bool failure_policy_forbids_move(const struct cluster *c, uint64_t unit, enum pl
         for (; unit; unit &= unit - 1) {
                 uint8_t g = (uint8_t)__builtin_ctzll(unit);
                 const struct assignment *a = group_assignment(c, g);
-                if (c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_MOVE || a->owner == NODE_NONE)
+                if (group_policy_moves_on_failure(&c->settings->group[g].policy) || a->owner == NODE_NONE)
                         continue;
                 enum eligibility p = eligibility_of_node(c, g, a->owner);
                 bool by_operator = why == PLACEMENT_MANUAL_MOVE || why == PLACEMENT_DISABLED ||
@@ -120,10 +121,10 @@ void failure_policy_apply(struct cluster *c, uint8_t g, uint8_t node)
         const struct cluster_group *group = &c->settings->group[g];
         struct member *m = &c->state.document.member[node];
 
-        if (group->on_failure == CLUSTER_ON_FAILURE_BLOCK)
+        if (group->policy.on_failure == ON_FAILURE_BLOCK)
                 return;
         leader_record_failure(c, g, node, "failed while running on");
-        if (group->on_failure != CLUSTER_ON_FAILURE_STANDBY || m->standby ||
+        if (group->policy.on_failure != ON_FAILURE_STANDBY || m->standby ||
             !other_node_can_run_groups(c, node))
                 return;
         m->standby = true;

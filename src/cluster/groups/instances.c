@@ -51,7 +51,7 @@ static bool should_keep_instance(const struct cluster *c, uint8_t g)
                 else
                         ahead += earlier && rank < 2 && is_running_on(c, g, node);
         }
-        return ahead < group->instances;
+        return ahead < group->policy.instances;
 }
 
 /* Returns whether this node starts an instance. It does so if fewer than `instances` other nodes have one or
@@ -73,12 +73,12 @@ static bool should_start_instance(const struct cluster *c, uint8_t g)
                                  eligibility_rank(c, g, node) < own ||
                                  (earlier && eligibility_rank(c, g, node) == own);
         }
-        return own < 2 && taken < group->instances;
+        return own < 2 && taken < group->policy.instances;
 }
 
 bool instances_may_run_here(const struct cluster *c, uint8_t g)
 {
-        if (c->settings->group[g].instances == 0)
+        if (c->settings->group[g].policy.instances == 0)
                 return true;
         if (c->ownership[g].state != OWNERSHIP_NONE)
                 return c->state.document.maintenance || should_keep_instance(c, g);
@@ -94,9 +94,9 @@ bool cluster_is_spare_node_for_group(const struct cluster *c, uint8_t group, uin
         const struct cluster_group *g = &c->settings->group[group];
         uint8_t running = 0;
 
-        for (uint8_t i = 0; g->instances && i < g->node_count; i++)
+        for (uint8_t i = 0; g->policy.instances && i < g->node_count; i++)
                 running += is_running_on(c, group, g->node[i]);
-        return g->instances && running >= g->instances &&
+        return g->policy.instances && running >= g->policy.instances &&
                cluster_group_report(c, node, group).state == OWNERSHIP_NONE &&
                eligibility_code(eligibility_of_node(c, group, node)) != CODE_MARKED_FAILED;
 }

@@ -8,8 +8,8 @@ static bool may_keep(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
 
-        return c->settings->group[g].keeps_connections && cluster_has_lease(c, c->now) && !c->leaving && a &&
-               a->admin == GROUP_ENABLED;
+        return c->settings->group[g].policy.keep_connections.us > 0 && cluster_has_lease(c, c->now) &&
+               !c->leaving && a && a->admin == GROUP_ENABLED;
 }
 
 bool keep_is_allowed(const struct cluster *c, uint8_t g, const struct assignment *a)

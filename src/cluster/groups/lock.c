@@ -72,8 +72,8 @@ static int find_or_add_lock(struct cluster *c, const char *name)
                 return strcmp(c->settings->group[same].name, name) == 0 ? same : -1;
         if (!can_add_lock(c))
                 return -1;
-        c->own_settings.group[g] =
-                (struct cluster_group){.id = text_hash(name), .failback = FAILBACK_NEVER, .lock = true};
+        c->own_settings.group[g] = (struct cluster_group){
+                .id = text_hash(name), .policy.failback = FAILBACK_MANUAL, .lock = true};
         text_copy(c->own_settings.group[g].name, CLUSTER_NAME_SIZE, name);
         cluster_init_group(c, g,
                            (struct group_ownership){.state = old_lease_may_be_valid(c) ? OWNERSHIP_STOPPING

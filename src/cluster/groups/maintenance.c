@@ -8,7 +8,7 @@
 static bool is_in_maintenance(const struct cluster_group *group, const struct assignment *a)
 {
         return a ? a->maintenance.on && a->maintenance.resource == 0
-                 : group->initial == CLUSTER_INITIAL_MAINTENANCE;
+                 : group->policy.initial_state == INITIAL_MAINTENANCE;
 }
 
 static bool is_assigned_to_a_node(const struct assignment *a)
@@ -73,8 +73,8 @@ struct assignment *maintenance_add_group(struct document *d, const struct cluste
 
         if (a || !(a = document_add_group(d, group->id)))
                 return a;
-        a->admin = group->initial == CLUSTER_INITIAL_STOPPED ? GROUP_DISABLED : GROUP_ENABLED;
-        a->maintenance.on = group->initial == CLUSTER_INITIAL_MAINTENANCE;
+        a->admin = group->policy.initial_state == INITIAL_STOPPED ? GROUP_DISABLED : GROUP_ENABLED;
+        a->maintenance.on = group->policy.initial_state == INITIAL_MAINTENANCE;
         return a;
 }
 

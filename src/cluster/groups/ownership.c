@@ -266,7 +266,7 @@ const char *ownership_start_blocked_reason(struct cluster *c, uint8_t g, const s
                 return "this node has not saved the end of the group's maintenance yet";
         /* With a weak arbiter, `accept-split` allows the assumption that a silent peer has stopped the
          * group. */
-        bool presumed = arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && group->accept_split;
+        bool presumed = arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && group->policy.accept_split;
         if (a->unconfirmed_count != 0 && group->exclusive_data && !presumed)
                 return "the previously active node has not confirmed that it stopped the group";
         if (fencing_has_split_brain_risk(c, g))

@@ -19,7 +19,7 @@ bool start_order_needs_local_instance(const struct cluster *c, uint8_t g)
         const struct assignment *a = group_assignment(c, g);
         uint8_t self = c->settings->self;
 
-        return group->everywhere && !group->instances && is_in_node_list(group, self) &&
+        return group->everywhere && !group->policy.instances && is_in_node_list(group, self) &&
                !(a && a->failed & 1ULL << self);
 }
 
@@ -41,7 +41,8 @@ static bool is_running_detached(const struct cluster *c, uint8_t g)
         const struct assignment *a = group_assignment(c, g);
         const struct cluster_group *group = &c->settings->group[g];
 
-        if (!a || a->admin == GROUP_DISABLED || group->instances || start_order_needs_local_instance(c, g))
+        if (!a || a->admin == GROUP_DISABLED || group->policy.instances ||
+            start_order_needs_local_instance(c, g))
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (detach_is_group_state_unknown(c, g, i, c->now) && !(a->failed & 1ULL << i) &&

@@ -208,7 +208,7 @@ static void clear_move_target(struct cluster *c, uint8_t g, uint8_t node)
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what)
 {
         struct assignment *a = edit_group_assignment(c, g);
-        span forgive = c->settings->group[g].forgive_after;
+        span forgive = c->settings->group[g].policy.forgive_after;
 
         a->failed |= 1ULL << node;
         retry_on_new_failure(c, g, node);
@@ -232,7 +232,7 @@ void leader_forget_failure(struct cluster *c, uint8_t g, uint8_t node, const cha
 /* Removes the failure records that have expired or no longer apply. */
 void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        span after = c->settings->group[g].forgive_after;
+        span after = c->settings->group[g].policy.forgive_after;
 
         for (uint8_t i = 0; after.us && i < c->settings->node_count; i++) {
                 instant *due = &c->tracking[g].failure_expiry[i];
@@ -382,7 +382,7 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g)
 
         if (a)
                 return a;
-        if (c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
+        if (c->settings->group[g].policy.initial_state == INITIAL_MAINTENANCE &&
             !leader_require_feature_level(c, FEATURE_MAINTENANCE))
                 /* A node with an older release would ignore the maintenance and start the group. */
                 return NULL;

@@ -65,7 +65,7 @@ static enum eligibility present_eligibility(const struct cluster *c, uint8_t g, 
         const struct peer_group_status *is = &c->facts[g][node];
         bool self = is_self(c, node);
 
-        if (group->on_failure == CLUSTER_ON_FAILURE_STOP && !group->everywhere && a && a->failed &&
+        if (group->policy.on_failure == ON_FAILURE_STOP && !group->everywhere && a && a->failed &&
             !(a->owner == node && peer_holds_epoch(c, node, g, a->epoch)))
                 return ELIGIBILITY_STOPPED;
         if (eligibility_any_group_failed(c, group->with_everywhere, node))
@@ -119,12 +119,12 @@ static bool is_stable_for_failback(const struct cluster *c, const struct cluster
                 return false;
         if (is_self(c, node))
                 return instant_reached(c->now, instant_add(c->started, wait)) &&
-                       (g->failback != FAILBACK_DELAYED ||
-                        instant_reached(c->now, instant_add(c->started, g->failback_after)));
+                       (g->policy.failback != FAILBACK_AFTER ||
+                        instant_reached(c->now, instant_add(c->started, g->policy.failback_after)));
         if (p->flaps > 1)
                 wait = span_multiply(wait, 1 << (p->flaps - 1));
-        if (g->failback == FAILBACK_DELAYED)
-                wait = span_max(wait, g->failback_after);
+        if (g->policy.failback == FAILBACK_AFTER)
+                wait = span_max(wait, g->policy.failback_after);
         return p->up && instant_reached(c->now, instant_add(p->up_since, wait));
 }
 

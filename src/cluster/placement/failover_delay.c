@@ -27,7 +27,7 @@ instant failover_delay_end(const struct cluster *c, uint8_t g, uint8_t owner)
         span delay = SPAN_ZERO;
 
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1)
-                delay = span_max(delay, c->settings->group[__builtin_ctzll(unit)].failover_delay);
+                delay = span_max(delay, c->settings->group[__builtin_ctzll(unit)].policy.failover_delay);
         if (delay.us == 0 || fencing_is_node_off(c, owner))
                 return INSTANT_LONG_AGO;
         return instant_add(instant_max(c->peer[owner].heard, c->started), delay);

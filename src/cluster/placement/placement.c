@@ -146,7 +146,7 @@ uint32_t placement_node_load(const struct placement_query *q, uint64_t groups, u
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (groups & BIT(g) ||
                     (s->group[g].everywhere && is_in_node_list(&s->group[g], node) && !is_disabled(q, g)))
-                        load += s->group[g].load;
+                        load += s->group[g].policy.load;
         return load;
 }
 
@@ -357,7 +357,7 @@ static struct colocation_unit make_colocation_unit(const struct placement_query 
         const struct assignment *a = find_assignment(q, u.main_group);
 
         u.owner = a ? a->owner : NODE_NONE;
-        u.priority = s->group[u.main_group].priority;
+        u.priority = s->group[u.main_group].policy.priority;
         for (uint64_t left = groups; left; left &= left - 1) {
                 uint8_t g = (uint8_t)__builtin_ctzll(left);
                 a = find_assignment(q, g);
@@ -366,8 +366,8 @@ static struct colocation_unit make_colocation_unit(const struct placement_query 
                 if (a && u.move_target == NODE_NONE)
                         u.move_target = a->move_target;
                 u.in_maintenance |= a && a->maintenance.on;
-                if (s->group[g].priority > u.priority)
-                        u.priority = s->group[g].priority;
+                if (s->group[g].policy.priority > u.priority)
+                        u.priority = s->group[g].policy.priority;
         }
         u.rank = u.owner == NODE_NONE
                          ? RANK_INELIGIBLE
@@ -451,7 +451,7 @@ static uint8_t failback_target(const struct placement_context *s, const struct c
         const uint8_t *owner_entry = memchr(lead->node, u->owner, lead->node_count);
         uint8_t own = owner_entry ? (uint8_t)(owner_entry - lead->node) : lead->node_count, best = own;
 
-        if (lead->failback == FAILBACK_NEVER || u->in_maintenance || u->failed_dependents)
+        if (lead->policy.failback == FAILBACK_MANUAL || u->in_maintenance || u->failed_dependents)
                 return NODE_NONE;
         for (uint8_t i = 0; i < lead->node_count; i++) {
                 uint8_t node = lead->node[i];

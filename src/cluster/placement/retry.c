@@ -27,7 +27,8 @@ bool retry_is_enabled(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        return !group->gives_up && group->on_failure != CLUSTER_ON_FAILURE_STOP && recovery_is_supported(c);
+        return !group->policy.gives_up && group->policy.on_failure != ON_FAILURE_STOP &&
+               recovery_is_supported(c);
 }
 
 static bool has_record(const struct assignment *a, uint8_t node)
@@ -94,13 +95,14 @@ bool retry_needs_failed_instances(const struct cluster *c, uint8_t g)
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
                 enum eligibility p = eligibility_of_node(c, g, node);
-                if (group->instances)
+                if (group->policy.instances)
                         better += (p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED) &&
                                   !retry_has_not_recovered(c, g, node);
                 else
                         better += p == ELIGIBILITY_OK && !has_record(a, node);
         }
-        return group->instances ? better < group->instances : better == 0 || has_unplaced_dependent(c, g);
+        return group->policy.instances ? better < group->policy.instances
+                                       : better == 0 || has_unplaced_dependent(c, g);
 }
 
 /* --- The leader --- */
@@ -211,12 +213,12 @@ bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t g, bool 
         const struct cluster_group *group = &c->settings->group[g];
         struct placement_query q;
 
-        if (!retry_is_enabled(c, g) || group->on_failure != CLUSTER_ON_FAILURE_MOVE)
+        if (!retry_is_enabled(c, g) || !group_policy_moves_on_failure(&group->policy))
                 return false;
         placement_build_query(c, &q);
         uint64_t unit = placement_groups_that_move_with(&q, g);
         /* A missing instance would only be retried here, and this start has just shown that to be useless. */
-        unsigned enough = group->instances && !has_passed ? group->instances : 1, better = 0;
+        unsigned enough = group->policy.instances && !has_passed ? group->policy.instances : 1, better = 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = placement_eligibility_for_groups(&q, unit, i);
                 if (is_self(c, i))

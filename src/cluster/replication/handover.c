@@ -152,7 +152,7 @@ static bool would_fail_back(const struct placement_query *q, const struct placem
                             const struct placement *ideal)
 {
         return actual->reason == PLACEMENT_PREFERRED && ideal->to != actual->to &&
-               q->settings->group[ideal->main_group].failback != FAILBACK_NEVER &&
+               q->settings->group[ideal->main_group].policy.failback != FAILBACK_MANUAL &&
                q->stable[ideal->main_group] & node_bit(ideal->to);
 }
 

@@ -137,9 +137,9 @@ void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *
         if (p[group].reason == PLACEMENT_SUSPENDED)
                 append_formatted(text, size, "placement: unchanged (%s)\n",
                                  placement_reason_text(p[group].reason));
-        else if (p[group].reason == PLACEMENT_EVERYWHERE && wanted->instances)
+        else if (p[group].reason == PLACEMENT_EVERYWHERE && wanted->policy.instances)
                 append_formatted(text, size, "placement: %u of its nodes (setting 'instances')\n",
-                                 wanted->instances);
+                                 wanted->policy.instances);
         else if (p[group].reason == PLACEMENT_EVERYWHERE)
                 append_formatted(text, size, "placement: all of its nodes (the group runs everywhere)\n");
         else

@@ -261,7 +261,7 @@ static bool explain_stopped(const struct cluster *c, uint8_t g, const struct ass
                             struct state_reason *r)
 {
         if (a->admin == GROUP_DISABLED && epoch_is_none(a->epoch) &&
-            c->settings->group[g].initial == CLUSTER_INITIAL_STOPPED)
+            c->settings->group[g].policy.initial_state == INITIAL_STOPPED)
                 state_reason_set(r, CODE_STOPPED_BY_OPERATOR,
                                  "starts out stopped (setting 'initial-state'); 'haven start %s' starts it",
                                  c->settings->group[g].name);
@@ -387,7 +387,7 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                                  "no eligible node has capacity for it; see 'haven explain %s'", name);
                 return GROUP_STOPPED;
         }
-        if (a->failed && c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_STOP) {
+        if (a->failed && c->settings->group[g].policy.on_failure == ON_FAILURE_STOP) {
                 state_reason_set(r, CODE_MARKED_FAILED,
                                  "failed on %s and stays stopped (setting 'on-failure = stop')",
                                  cluster_node_name(c, (uint8_t)__builtin_ctzll(a->failed)));
@@ -584,7 +584,7 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
         if (current && h.state == OWNERSHIP_STOPPING)
                 return GROUP_STOPPING;
         if (c->settings->group[g].exclusive_data && a->unconfirmed_count &&
-            !c->settings->group[g].accept_split) {
+            !c->settings->group[g].policy.accept_split) {
                 explain_unconfirmed_stop(c, g, &a->unconfirmed[0], r);
                 return GROUP_BLOCKED;
         }

@@ -54,7 +54,7 @@ bool config_has_custom_freeze_timeout(const struct config_group *g)
 bool config_relies_on_freezing(const struct config_group *g)
 {
         return config_has_custom_freeze_timeout(g) ||
-               (g->freeze_timeout.us != 0 && g->failover_delay.us != 0);
+               (g->freeze_timeout.us != 0 && g->policy.failover_delay.us != 0);
 }
 
 bool config_resource_is_unresumable(const struct config_resource *r)

@@ -21,7 +21,7 @@ static int64_t remaining_capacity(const struct cluster_settings *s, uint8_t node
 
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (s->group[g].everywhere && group_has_node(&s->group[g], node))
-                        left -= s->group[g].load;
+                        left -= s->group[g].policy.load;
         return left;
 }
 
@@ -62,7 +62,7 @@ static long long total_load(const struct cluster_settings *s, uint64_t unit)
         long long load = 0;
 
         for (; unit; unit &= unit - 1)
-                load += s->group[__builtin_ctzll(unit)].load;
+                load += s->group[__builtin_ctzll(unit)].policy.load;
         return load;
 }
 

@@ -249,7 +249,7 @@ static void validate_kept_connections(struct config_tree *t, const struct config
 {
         bool has_address = false;
 
-        if (g->keep_connections.us == 0)
+        if (g->policy.keep_connections.us == 0)
                 return;
         struct config_location place = config_setting_location(t, g, "keep-connections");
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {

@@ -24,18 +24,19 @@ void config_validate_failure_actions(struct config_tree *t, const struct config 
                                      const struct config_group *g)
 {
         struct config_location place = config_setting_location(t, g, "on-failure");
-        const char *action = schema_failure_actions[g->on_failure];
+        const char *action = schema_failure_actions[g->policy.on_failure];
 
-        if (g->on_failure == ON_FAILURE_FENCE)
+        if (g->policy.on_failure == ON_FAILURE_FENCE)
                 require_fence_devices(t, c, g, "on-failure");
-        if (g->on_stop_failure == STOP_FAILURE_FENCE)
+        if (g->policy.on_stop_failure == STOP_FAILURE_FENCE)
                 require_fence_devices(t, c, g, "on-stop-failure");
-        if (g->on_failure > ON_FAILURE_MOVE && config_replicated_resource(g))
+        if (g->policy.on_failure > ON_FAILURE_MOVE && config_replicated_resource(g))
                 config_error(
                         t, place,
                         "group %s cannot have on-failure = %s, because a group with replicated data always fails over when its primary fails; use restart or move",
                         g->name, action);
-        if (g->everywhere && (g->on_failure == ON_FAILURE_BLOCK || g->on_failure == ON_FAILURE_FENCE))
+        if (g->everywhere &&
+            (g->policy.on_failure == ON_FAILURE_BLOCK || g->policy.on_failure == ON_FAILURE_FENCE))
                 config_error(
                         t, place,
                         "group %s cannot have on-failure = %s, because it runs on all of its nodes (everywhere = yes); use restart, stop, ignore or standby",
@@ -53,7 +54,7 @@ static void validate_restart_dependencies(struct config_tree *t, const struct co
                 if (index < 0 || !c->group[index].everywhere)
                         continue;
                 const struct config_group *provider = &c->group[index];
-                bool local = provider->instances == 0;
+                bool local = provider->policy.instances == 0;
                 for (size_t i = 0; i < g->node_count; i++)
                         local = local && memchr(provider->node, g->node[i], provider->node_count);
                 if (!local)
@@ -70,12 +71,12 @@ void config_validate_instances(struct config_tree *t, const struct config *c, co
         struct config_location place = config_setting_location(t, g, "instances");
 
         validate_restart_dependencies(t, c, g);
-        if (g->instances && !g->everywhere)
+        if (g->policy.instances && !g->everywhere)
                 config_error(t, place,
                              "group %s: the 'instances' setting applies only to a group that runs on several "
                              "nodes at once; add everywhere = yes, or remove 'instances'",
                              g->name);
-        for (size_t i = 0; g->instances && i < g->resource_count; i++)
+        for (size_t i = 0; g->policy.instances && i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_GLUSTER)
                         config_error(
                                 t, place,
@@ -83,7 +84,7 @@ void config_validate_instances(struct config_tree *t, const struct config *c, co
                                 g->name, g->resource[i].name);
         for (char *const *name = g->with; name && *name; name++) {
                 int other = config_find_group(c, *name);
-                if (other >= 0 && c->group[other].instances)
+                if (other >= 0 && c->group[other].policy.instances)
                         config_error(
                                 t, config_setting_location(t, g, "with"),
                                 "group %s cannot run with group %s, which the 'instances' setting limits to some "

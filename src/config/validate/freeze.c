@@ -45,11 +45,11 @@ void config_validate_freeze(struct config_tree *t, const struct config *c, const
         char why[REASON_SIZE], delay[SPAN_TEXT_SIZE], timeout[SPAN_TEXT_SIZE];
 
         if (!find_freeze_blocker(c, s, group, why, sizeof(why))) {
-                if (g->failover_delay.us > g->freeze_timeout.us)
+                if (g->policy.failover_delay.us > g->freeze_timeout.us)
                         config_warning(
                                 t, config_setting_location(t, g, "failover-delay"),
                                 "group %s: failover-delay (%s) is longer than freeze-timeout (%s), so a disconnected node stops the group while the cluster is still waiting for that node; raise freeze-timeout or lower failover-delay",
-                                g->name, span_format(g->failover_delay, delay),
+                                g->name, span_format(g->policy.failover_delay, delay),
                                 span_format(g->freeze_timeout, timeout));
         } else if (config_has_custom_freeze_timeout(g)) {
                 config_warning(

@@ -207,7 +207,7 @@ static void validate_group(struct config_tree *t, const struct config *c, size_t
                              "group %s has no resources; add at least one, such as an address, service, "
                              "process or script",
                              g->name);
-        if (g->exclusive == EXCLUSIVE_DATA && !config_first_filesystem(g) && !g->accept_split &&
+        if (g->exclusive == EXCLUSIVE_DATA && !config_first_filesystem(g) && !g->policy.accept_split &&
             !can_fence_all_nodes(c, g) && config_risks_split_brain(c))
                 config_error(
                         t, g->place,
@@ -223,7 +223,7 @@ static void validate_group(struct config_tree *t, const struct config *c, size_t
                              "group %s: the number of values in 'preference' (%zu) differs from the number "
                              "of nodes (%zu); specify one value per node",
                              g->name, g->preference_count, g->node_count);
-        if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_replicated_resource(g))
+        if (g->exclusive == EXCLUSIVE_ADDRESS && g->policy.accept_split && !config_replicated_resource(g))
                 config_error(t, g->place,
                              "group %s: the 'accept-split' setting applies only to a group with exclusive = "
                              "data or a replicated database, where split brain could damage data; remove the "

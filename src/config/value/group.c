@@ -131,18 +131,19 @@ static int parse_failback(const struct config_setting *w, const struct setting_t
 {
         struct config_group *g = to->object;
 
-        g->failback_after = SPAN_ZERO;
+        g->policy.failback_after = SPAN_ZERO;
         if (strcmp(text, "auto") == 0) {
-                g->failback = FAILBACK_AUTO;
+                g->policy.failback = FAILBACK_AUTO;
                 return 0;
         }
         if (strcmp(text, "manual") == 0) {
-                g->failback = FAILBACK_MANUAL;
+                g->policy.failback = FAILBACK_MANUAL;
                 return 0;
         }
         if (strncmp(text, "after", 5) == 0 && (text[5] == ' ' || text[5] == '\t') &&
-            span_parse(skip_blanks(text + 5), &g->failback_after) == 0 && g->failback_after.us > 0) {
-                g->failback = FAILBACK_AFTER;
+            span_parse(skip_blanks(text + 5), &g->policy.failback_after) == 0 &&
+            g->policy.failback_after.us > 0) {
+                g->policy.failback = FAILBACK_AFTER;
                 return 0;
         }
         snprintf(why, size, "is not valid; use auto, manual or \"after 60s\"");
@@ -167,10 +168,10 @@ static void format_failback(const struct config_setting *w, const struct setting
 {
         const struct config_group *g = from->object;
 
-        switch (g->failback) {
+        switch (g->policy.failback) {
         case FAILBACK_AUTO: value_strings_add(to, "auto"); break;
         case FAILBACK_MANUAL: value_strings_add(to, "manual"); break;
-        case FAILBACK_AFTER: format_prefixed_span("after ", g->failback_after, to); break;
+        case FAILBACK_AFTER: format_prefixed_span("after ", g->policy.failback_after, to); break;
         }
 }
 

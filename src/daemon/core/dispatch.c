@@ -153,7 +153,7 @@ static void prepare_for_failover(struct core *core)
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct assignment *a = document_find_group_hinted(d, g->id, i);
-                bool wanted = a ? a->admin == GROUP_ENABLED : g->initial_state == INITIAL_STARTED;
+                bool wanted = a ? a->admin == GROUP_ENABLED : g->policy.initial_state == INITIAL_STARTED;
                 if (!maintenance_was_never_managed(&core->settings->group[i], d))
                         engine_set_standby_readiness(
                                 core->engine, (int)i, works && wanted,

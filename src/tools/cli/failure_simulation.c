@@ -81,7 +81,8 @@ static uint64_t compute_instance_nodes(const struct cluster_model *p, uint8_t g,
         uint64_t nodes = p->running_on[g] & ~p->failed;
 
         for (uint8_t i = 0; i < group->node_count; i++)
-                if (!group->instances || (quorum && __builtin_popcountll(nodes) < group->instances))
+                if (!group->policy.instances ||
+                    (quorum && __builtin_popcountll(nodes) < group->policy.instances))
                         nodes |= 1ULL << group->node[i] & ~(p->failed | p->settings->initial_standby);
         return nodes;
 }

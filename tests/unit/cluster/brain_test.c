@@ -493,7 +493,7 @@ static void what_broke_and_runs_everywhere_is_stopped_beside_who_comes_after_it(
         struct epoch epoch[2] = {0};
 
         step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
-        settings.group[0].everywhere = settings.group[0].gives_up = true;
+        settings.group[0].everywhere = settings.group[0].policy.gives_up = true;
         settings.group[1] = (struct cluster_group){.name = "app", .node_count = 1, .after = 1};
         settings.group[1].id = text_hash("app");
         settings.group_count = 2;

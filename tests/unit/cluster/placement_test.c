@@ -17,7 +17,7 @@ struct row {
         uint8_t owner, wanted;
         uint8_t to;
         enum placement_reason why;
-        enum cluster_failback failback;
+        enum failback_policy failback;
         bool settled[3];
         bool disabled, unknown;
 };
@@ -65,7 +65,7 @@ static const struct row rows[] = {
          NOBODY,
          A,
          PLACEMENT_FAILBACK,
-         .failback = FAILBACK_DELAYED,
+         .failback = FAILBACK_AFTER,
          .settled = SETTLED},
         {"only the second is settled: goes there",
          {FIT, FIT, FIT},
@@ -80,7 +80,7 @@ static const struct row rows[] = {
          NOBODY,
          B,
          PLACEMENT_STAYS,
-         .failback = FAILBACK_NEVER,
+         .failback = FAILBACK_MANUAL,
          .settled = SETTLED},
         {"failback is not to one less preferred",
          {OFF, FIT, FIT},
@@ -205,7 +205,7 @@ static void stage_init(struct stage *s, uint8_t nodes, uint8_t groups)
         for (uint8_t g = 0; g < groups; g++) {
                 struct cluster_group *group = &s->settings.group[g];
                 group->id = g + 1U;
-                group->load = 1;
+                group->policy.load = 1;
                 group->node_count = nodes;
                 for (uint8_t i = 0; i < nodes; i++)
                         group->node[i] = i;
@@ -263,7 +263,7 @@ static void each_situation_has_its_place(void **state)
                 struct stage s;
 
                 stage_init(&s, 3, 1);
-                s.settings.group[0].failback = r->failback;
+                s.settings.group[0].policy.failback = r->failback;
                 s.document.group[0].owner = r->owner;
                 s.document.group[0].move_target = r->wanted;
                 s.document.group[0].admin = r->disabled ? GROUP_DISABLED : GROUP_ENABLED;
@@ -318,7 +318,7 @@ static void the_higher_number_has_it(void **state)
         s.q.stable[0] = 0;
         expect_places(&s, "B");
         s.q.stable[0] = UINT64_MAX;
-        s.settings.group[0].failback = FAILBACK_NEVER;
+        s.settings.group[0].policy.failback = FAILBACK_MANUAL;
         expect_places(&s, "B");
         set_node(&s, B, ELIGIBILITY_DEGRADED);
         set_node(&s, C, ELIGIBILITY_DEGRADED);
@@ -358,7 +358,7 @@ static void two_active_and_a_spare_that_carries_one(void **state)
         expect_places(&s, "CB");
         s.q.eligibility[1][B] = ELIGIBILITY_OFFLINE;
         expect_places(&s, "C-"); /* who came first keeps the spare */
-        s.settings.group[1].priority = 5;
+        s.settings.group[1].policy.priority = 5;
         expect_places(&s, "-C"); /* unless the other matters more */
         s.q.eligibility[0][A] = ELIGIBILITY_OK;
         expect_places(&s, "AC");
@@ -370,7 +370,7 @@ static void who_matters_less_gives_way_only_when_it_must(void **state)
 
         stage_init(&s, 2, 3);
         s.settings.capacity[A] = s.settings.capacity[B] = 1;
-        s.settings.group[2].priority = 10;
+        s.settings.group[2].policy.priority = 10;
         s.document.group[0].owner = A;
         s.document.group[2].admin = GROUP_DISABLED;
         s.document.group[1].admin = GROUP_DISABLED;
@@ -398,9 +398,9 @@ static void a_group_makes_room_for_one_that_can_run_nowhere_else(void **state)
         s.q.stable[0] = 1 << A;
         expect_places(&s, "BA");
         s.document.group[0].owner = A;
-        s.settings.group[0].priority = 1;
+        s.settings.group[0].policy.priority = 1;
         expect_places(&s, "A-");
-        s.settings.group[0].priority = 0;
+        s.settings.group[0].policy.priority = 0;
         s.q.eligibility[0][B] = ELIGIBILITY_DEGRADED;
         expect_places(&s, "A-");
 }
@@ -438,9 +438,9 @@ static void with_needs_room_for_all(void **state)
         s.settings.capacity[A] = 2;
         s.settings.capacity[B] = 1;
         s.document.group[2].owner = A;
-        s.settings.group[2].priority = 1;
+        s.settings.group[2].policy.priority = 1;
         expect_places(&s, "--A");
-        s.settings.group[0].priority = 1;
+        s.settings.group[0].policy.priority = 1;
         expect_places(&s, "AAB");
 }
 
@@ -494,7 +494,7 @@ static void what_runs_everywhere_takes_room_and_has_no_place(void **state)
 
         stage_init(&s, 2, 2);
         s.settings.group[0].everywhere = true;
-        s.settings.group[0].load = 3;
+        s.settings.group[0].policy.load = 3;
         s.settings.capacity[A] = 3;
         s.settings.capacity[B] = 4;
         expect_places(&s, "-B");
@@ -514,8 +514,8 @@ static void any_situation_obeys_and_is_at_rest(void **state)
                 stage_init(&s, nodes, groups);
                 for (uint8_t g = 0; g < groups; g++) {
                         random = random * 1664525 + 1013904223;
-                        s.settings.group[g].load = (uint16_t)(random >> 28);
-                        s.settings.group[g].priority = (int16_t)(random >> 20 & 3);
+                        s.settings.group[g].policy.load = (uint16_t)(random >> 28);
+                        s.settings.group[g].policy.priority = (int16_t)(random >> 20 & 3);
                         s.document.group[g].owner = (uint8_t)((random >> 8) % (nodes + 1U));
                         if (s.document.group[g].owner == nodes)
                                 s.document.group[g].owner = NODE_NONE;
@@ -524,7 +524,7 @@ static void any_situation_obeys_and_is_at_rest(void **state)
                         else if (g % 5 == 2 && g + 3 < groups)
                                 part(&s, g, (uint8_t)(g + 3));
                         if (random >> 18 & 1)
-                                s.settings.group[g].failback = FAILBACK_NEVER;
+                                s.settings.group[g].policy.failback = FAILBACK_MANUAL;
                 }
                 for (uint8_t i = 0; i < nodes; i++) {
                         random = random * 1664525 + 1013904223;

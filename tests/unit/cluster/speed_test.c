@@ -88,7 +88,7 @@ static void net_init(struct net *n)
                         struct cluster_group *group = &s->group[g];
                         snprintf(group->name, sizeof(group->name), "group%02u", g);
                         group->id = text_hash(group->name);
-                        group->load = 1;
+                        group->policy.load = 1;
                         group->node_count = NODES;
                         for (uint8_t k = 0; k < NODES; k++)
                                 group->node[k] = (uint8_t)((g + k) % NODES);

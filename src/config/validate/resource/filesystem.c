@@ -29,7 +29,7 @@ static void validate_split_brain_safety(struct config_tree *t, const struct conf
 
         if (g->node_count < 2)
                 return;
-        if (g->accept_split)
+        if (g->policy.accept_split)
                 config_error(
                         t, config_setting_location(t, g, "accept-split"),
                         "group %s: accept-split could let haven mount %s on two nodes at once, which would "

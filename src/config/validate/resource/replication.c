@@ -48,7 +48,7 @@ static void validate_split_brain_safety(struct config_tree *t, const struct conf
 {
         bool weak = config_risks_split_brain(c);
 
-        if (weak && !g->accept_split && g->node_count > 1)
+        if (weak && !g->policy.accept_split && g->node_count > 1)
                 config_error(
                         t, copy->place,
                         "%s %s: with an even number of nodes and arbiter %s, a network partition lets both "

@@ -236,8 +236,9 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
         case ACTION_STOP:
                 core->started[a->group].keeps_connections = a->keep_connections;
                 engine_keep_connections(core->engine, a->group,
-                                        a->keep_connections ? core->config->group[a->group].keep_connections
-                                                            : SPAN_ZERO);
+                                        a->keep_connections
+                                                ? core->config->group[a->group].policy.keep_connections
+                                                : SPAN_ZERO);
                 if (a->release_early)
                         engine_enable_early_release(core->engine, a->group);
                 core_stop_group_after_commands(core, a->group);

@@ -63,15 +63,15 @@ void core_keep_update(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         uint32_t kept = engine_kept_connections(core->engine, group);
-        bool is_used = g->keep_connections.us || core->started[group].had_keep_setting;
+        bool is_used = g->policy.keep_connections.us || core->started[group].had_keep_setting;
         size_t n = 0;
 
-        core->started[group].had_keep_setting = g->keep_connections.us > 0;
+        core->started[group].had_keep_setting = g->policy.keep_connections.us > 0;
         for (const struct config_resource *r = g->resource; is_used && r < g->resource + g->resource_count;
              r++) {
                 struct address *a =
                         r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : NULL;
-                if (a && g->keep_connections.us)
+                if (a && g->policy.keep_connections.us)
                         publish_mac(core, r, a);
                 if (a)
                         set_keepers(core, group, r, a);
@@ -123,7 +123,7 @@ void core_keep_raise_problems(struct core *core, const struct problem_sink *to)
 {
         for (int i = 0; i < (int)core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                if (g->keep_connections.us && memchr(g->node, core->self, g->node_count))
+                if (g->policy.keep_connections.us && memchr(g->node, core->self, g->node_count))
                         raise_group_problem(core, i, *to);
         }
 }

@@ -34,7 +34,7 @@ static bool should_stop_server(const struct core *core, const struct config_grou
 {
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
-        return (a ? a->admin == GROUP_DISABLED : g->initial_state == INITIAL_STOPPED) &&
+        return (a ? a->admin == GROUP_DISABLED : g->policy.initial_state == INITIAL_STOPPED) &&
                instructions->upstream == NODE_NONE && !cluster_holds_group(core->cluster, g->id);
 }
 

@@ -149,7 +149,7 @@ void core_handle_stop_failure(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
 
-        if (g->on_stop_failure != STOP_FAILURE_RESET)
+        if (g->policy.on_stop_failure != STOP_FAILURE_RESET)
                 return;
         /* Do not reset the machine if this havend never started the group, which then has no epoch. The
          * failed stop was only a cleanup after an earlier havend. It would fail again after every reboot, so

@@ -41,7 +41,7 @@ bool core_failover_would_be_blocked(const struct core *core, const struct cluste
         bool weak = cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_WEAK;
 
         return g->exclusive_data && !(can_fence && core->settings->fenceable & 1ULL << node) &&
-               !(weak ? g->accept_split : cluster_watchdog_timeout(core->cluster, node).us != 0);
+               !(weak ? g->policy.accept_split : cluster_watchdog_timeout(core->cluster, node).us != 0);
 }
 
 static uint8_t group_owner(const struct core *core, int group)

@@ -12,8 +12,9 @@
 
 int group_apply_restart_policy(struct resource_group *g, const struct config_group *config)
 {
-        int max =
-                config->restart_max < 0 || config->on_failure != ON_FAILURE_RESTART ? 0 : config->restart_max;
+        int max = config->restart_max < 0 || config->policy.on_failure != ON_FAILURE_RESTART
+                          ? 0
+                          : config->restart_max;
         instant *restarts = calloc((size_t)max + 1, sizeof(*restarts));
 
         if (!restarts)
@@ -25,7 +26,7 @@ int group_apply_restart_policy(struct resource_group *g, const struct config_gro
         g->restarts = restarts;
         g->restart_count = kept;
         g->restart_max = max;
-        g->ignores_failures = config->on_failure == ON_FAILURE_IGNORE;
+        g->ignores_failures = config->policy.on_failure == ON_FAILURE_IGNORE;
         g->restart_window = config->restart_window;
         g->exclusive_data = config->exclusive == EXCLUSIVE_DATA;
         return 0;

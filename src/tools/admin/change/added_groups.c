@@ -18,7 +18,7 @@ void admin_start_added_groups(const struct admin_session *s, const struct config
 
         for (size_t i = 0; i < fresh->group_count; i++) {
                 const struct config_group *g = &fresh->group[i];
-                if (g->initial_state != INITIAL_STARTED || config_find_group(s->config, g->name) >= 0)
+                if (g->policy.initial_state != INITIAL_STARTED || config_find_group(s->config, g->name) >= 0)
                         continue;
                 json_t *response = admin_daemon_request(
                         s->run_dir, json_pack("{s:s, s:s}", "command", "start", "group", g->name), why);

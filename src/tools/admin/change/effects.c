@@ -144,7 +144,8 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                         add_effect(effects, g->name, "added", json_string("is added"));
                 else if (owner[0] && (node < 0 || !memchr(g->node, node, g->node_count)))
                         add_effect(effects, g->name, "moves", json_sprintf("moves away from %s", owner));
-                else if (owner[0] && best[0] && g->failback != FAILBACK_MANUAL && strcmp(best, owner) != 0 &&
+                else if (owner[0] && best[0] && g->policy.failback != FAILBACK_MANUAL &&
+                         strcmp(best, owner) != 0 &&
                          strcmp(best, preferred_node(s->config, &placed[0], old)) != 0)
                         add_effect(effects, g->name, "moves",
                                    json_sprintf("moves from %s to %s if that node is eligible", owner, best));

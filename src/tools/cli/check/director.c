@@ -101,8 +101,9 @@ static size_t count_hash_scheduled_services(const struct config_director *d)
 
 static void print_conn_survival_with_sync(const struct config_group *g, const struct config_director *d)
 {
-        bool early = g->failback == FAILBACK_AUTO ||
-                     (g->failback == FAILBACK_AFTER && g->failback_after.us < CONNECTION_RESYNC_TIME.us);
+        bool early = g->policy.failback == FAILBACK_AUTO ||
+                     (g->policy.failback == FAILBACK_AFTER &&
+                      g->policy.failback_after.us < CONNECTION_RESYNC_TIME.us);
 
         printf("established connections survive a failover (they are synchronized over %s)",
                d->sync_interface);

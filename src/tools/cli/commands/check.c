@@ -78,7 +78,7 @@ const char *cli_failover_condition_text(const struct config *c, const struct con
         *ret_by_hand = false;
         for (size_t i = 0; i < g->node_count; i++)
                 all_fenced &= config_can_fence(c, g->node[i]);
-        if (g->accept_split && weak)
+        if (g->policy.accept_split && weak)
                 return "the group fails over immediately, and can run on both sides of a network "
                        "partition (split brain)";
         if (config_disks_fence_old_owner(c, g))
@@ -159,10 +159,11 @@ static void print_group_failover_policy(const struct config *c, const struct con
                     !config_replica_for_node(config_replicated_resource(g), node).never_promote)
                         printf("%s%s", shown++ ? g->everywhere ? ", " : ", then " : "", node);
         }
-        if (g->initial_state != INITIAL_STARTED)
-                printf("; starts out %s", g->initial_state == INITIAL_STOPPED ? "stopped" : "in maintenance");
-        if (g->instances) {
-                printf("; runs on %d of these nodes at the same time\n", g->instances);
+        if (g->policy.initial_state != INITIAL_STARTED)
+                printf("; starts out %s",
+                       g->policy.initial_state == INITIAL_STOPPED ? "stopped" : "in maintenance");
+        if (g->policy.instances) {
+                printf("; runs on %d of these nodes at the same time\n", g->policy.instances);
                 return;
         }
         if (g->everywhere) {
@@ -170,7 +171,7 @@ static void print_group_failover_policy(const struct config *c, const struct con
                 return;
         }
         if (g->node_count > 1) {
-                switch (g->failback) {
+                switch (g->policy.failback) {
                 case FAILBACK_AUTO:
                         printf("; fails back automatically as soon as %s is healthy",
                                c->node[g->node[0]].name);
@@ -179,7 +180,7 @@ static void print_group_failover_policy(const struct config *c, const struct con
                 case FAILBACK_AFTER:
                         printf("; fails back automatically when %s has been healthy for",
                                c->node[g->node[0]].name);
-                        print_text_and_duration(" ", g->failback_after);
+                        print_text_and_duration(" ", g->policy.failback_after);
                         break;
                 }
         }
@@ -203,7 +204,7 @@ static void print_failback_cost(const struct config_group *g)
 {
         const struct config_resource *costly = config_replicated_resource(g);
 
-        if (g->failback != FAILBACK_AUTO || g->everywhere || g->node_count < 2)
+        if (g->policy.failback != FAILBACK_AUTO || g->everywhere || g->node_count < 2)
                 return;
         for (const struct config_resource *r = g->resource; !costly && r < g->resource + g->resource_count;
              r++)
