@@ -14,6 +14,8 @@
  * memory aborts the process. */
 json_t *view_to_json(const struct view *v);
 json_t *view_event_to_json(const struct view_event *e);
+/* Adds only the health and the problems of a view to the object `json`. */
+void view_problems_to_json(const struct view *v, json_t *json);
 
 /* Decode the output of view_to_json() and view_event_to_json(). haven(8) may be older or newer than havend,
  * so unknown members are ignored, missing members are left empty, and oversized values are truncated. Both

@@ -2,7 +2,7 @@
  * haven-data. */
 #include "resource/database/operation_protocol.h"
 
-#include "base/json.h"
+#include "base/json_map.h"
 #include "base/text.h"
 
 #include <jansson.h>
@@ -37,25 +37,28 @@ const char *data_operation_state_name(enum data_operation_state state)
         return state_names[state];
 }
 
-size_t data_request_encode(const struct data_operation_request *call, char *text, size_t size)
+static void map_request(struct json_map map, struct data_operation_request *call)
 {
-        return json_encode_and_release(
-                json_pack("{s:{s:I, s:s, s:I, s:b, s:b, s:b, s:I}}", "call", "id", (json_int_t)call->id,
-                          "operation", operation_names[call->operation], "seconds", (json_int_t)call->seconds,
-                          "accept_loss", (int)call->accept_loss, "asynchronous", (int)call->asynchronous,
-                          "delayed", (int)call->delayed, "expires", (json_int_t)call->expires),
-                text, size);
+        JSON_MAP_INT(map, "id", call->id);
+        JSON_MAP_ENUM(map, "operation", call->operation, operation_names);
+        JSON_MAP_INT(map, "seconds", call->seconds);
+        JSON_MAP_BOOL(map, "accept_loss", call->accept_loss);
+        JSON_MAP_BOOL(map, "asynchronous", call->asynchronous);
+        JSON_MAP_BOOL(map, "delayed", call->delayed);
+        JSON_MAP_INT(map, "expires", call->expires);
 }
 
-size_t data_report_encode(const struct data_operation_report *r, char *text, size_t size)
+static void map_report(struct json_map map, struct data_operation_report *report)
 {
-        return json_encode_and_release(
-                json_pack("{s:{s:I, s:s, s:I, s:s, s:s, s:s, s:b, s:b, s:I}}", "report", "call",
-                          (json_int_t)r->call, "refusal", r->refusal, "id", (json_int_t)r->id, "operation",
-                          operation_names[r->operation], "state", state_names[r->state], "error", r->error,
-                          "ready", (int)r->ready, "lowers_limits", (int)r->lowers_limits, "pid",
-                          (json_int_t)r->pid),
-                text, size);
+        JSON_MAP_INT(map, "call", report->call);
+        JSON_MAP_TEXT(map, "refusal", report->refusal);
+        JSON_MAP_INT(map, "id", report->id);
+        JSON_MAP_ENUM(map, "operation", report->operation, operation_names);
+        JSON_MAP_ENUM(map, "state", report->state, state_names);
+        JSON_MAP_TEXT(map, "error", report->error);
+        JSON_MAP_BOOL(map, "ready", report->ready);
+        JSON_MAP_BOOL(map, "lowers_limits", report->lowers_limits);
+        JSON_MAP_INT(map, "pid", report->pid);
 }
 
 /* Parses a message if it begins with `prefix`. Testing the prefix avoids parsing every other type of message
@@ -67,60 +70,50 @@ static json_t *parse_json_with_prefix(const char *text, size_t n, const char *pr
         return json_loadb(text, n, JSON_REJECT_DUPLICATES, NULL);
 }
 
+size_t data_request_encode(const struct data_operation_request *call, char *text, size_t size)
+{
+        bool incomplete = false;
+        struct json_map map = {.json = json_object(), .incomplete = &incomplete};
+
+        map_request(json_map_object(map, "call"), (struct data_operation_request *)call);
+        return json_map_encode(map, text, size);
+}
+
 bool data_request_decode(const char *text, size_t n, struct data_operation_request *ret_call)
 {
-        json_t *json = parse_json_with_prefix(text, n, "{\"call\"");
-        json_int_t id, seconds, expires;
-        const char *operation;
-        int accept_loss, asynchronous, delayed;
-        bool valid =
-                json != NULL &&
-                json_unpack(json, "{s:{s:I, s:s, s:I, s:b, s:b, s:b, s:I}}", "call", "id", &id, "operation",
-                            &operation, "seconds", &seconds, "accept_loss", &accept_loss, "asynchronous",
-                            &asynchronous, "delayed", &delayed, "expires", &expires) == 0 &&
-                data_operation_from_name(operation) != DATA_OP_COUNT;
+        json_auto_t *json = parse_json_with_prefix(text, n, "{\"call\"");
+        bool incomplete = false;
+        struct json_map map = {.json = json, .reading = true, .incomplete = &incomplete};
+        struct data_operation_request call = {0};
 
-        if (valid)
-                *ret_call = (struct data_operation_request){.id = (uint32_t)id,
-                                                            .operation = data_operation_from_name(operation),
-                                                            .seconds = (uint32_t)seconds,
-                                                            .accept_loss = accept_loss != 0,
-                                                            .asynchronous = asynchronous != 0,
-                                                            .delayed = delayed != 0,
-                                                            .expires = (uint64_t)expires};
-        json_decref(json);
-        return valid;
+        map_request(json_map_object(map, "call"), &call);
+        if (incomplete)
+                return false;
+        *ret_call = call;
+        return true;
+}
+
+size_t data_report_encode(const struct data_operation_report *report, char *text, size_t size)
+{
+        bool incomplete = false;
+        struct json_map map = {.json = json_object(), .incomplete = &incomplete};
+
+        map_report(json_map_object(map, "report"), (struct data_operation_report *)report);
+        return json_map_encode(map, text, size);
 }
 
 bool data_report_decode(const char *text, size_t n, struct data_operation_report *ret_report)
 {
-        json_t *json = parse_json_with_prefix(text, n, "{\"report\"");
-        const char *refusal, *operation, *state, *error;
-        json_int_t call, id, pid;
-        int ready, lowers_limits;
-        bool valid = json != NULL &&
-                     json_unpack(json, "{s:{s:I, s:s, s:I, s:s, s:s, s:s, s:b, s:b, s:I}}", "report", "call",
-                                 &call, "refusal", &refusal, "id", &id, "operation", &operation, "state",
-                                 &state, "error", &error, "ready", &ready, "lowers_limits", &lowers_limits,
-                                 "pid", &pid) == 0 &&
-                     data_operation_from_name(operation) != DATA_OP_COUNT &&
-                     find_name_index(state_names, DATA_OP_STATE_COUNT, state) != DATA_OP_STATE_COUNT;
+        json_auto_t *json = parse_json_with_prefix(text, n, "{\"report\"");
+        bool incomplete = false;
+        struct json_map map = {.json = json, .reading = true, .incomplete = &incomplete};
+        struct data_operation_report report = {0};
 
-        if (valid) {
-                *ret_report =
-                        (struct data_operation_report){.call = (uint32_t)call,
-                                                       .id = (uint32_t)id,
-                                                       .operation = data_operation_from_name(operation),
-                                                       .state = (enum data_operation_state)find_name_index(
-                                                               state_names, DATA_OP_STATE_COUNT, state),
-                                                       .ready = ready != 0,
-                                                       .lowers_limits = lowers_limits != 0,
-                                                       .pid = (uint32_t)pid};
-                text_copy(ret_report->refusal, sizeof(ret_report->refusal), refusal);
-                text_copy(ret_report->error, sizeof(ret_report->error), error);
-                text_sanitize(ret_report->refusal);
-                text_sanitize(ret_report->error);
-        }
-        json_decref(json);
-        return valid;
+        map_report(json_map_object(map, "report"), &report);
+        if (incomplete)
+                return false;
+        text_sanitize(report.refusal);
+        text_sanitize(report.error);
+        *ret_report = report;
+        return true;
 }

@@ -2,7 +2,7 @@
 #include "resource/database/persistent_state.h"
 
 #include "base/file.h"
-#include "base/json.h"
+#include "base/json_map.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -34,18 +34,41 @@ static bool is_for_this_resource(const struct data_settings *s, const json_t *js
         return is_for_this_group_and_node(s, json) && json_has_string(json, "resource", s->resource);
 }
 
-static void set_epoch_member(json_t *json, const char *key, struct epoch e)
+/* Returns false if the member cannot be read. */
+static bool map_epoch(struct json_map map, const char *key, struct epoch *epoch)
 {
         char text[DATA_EPOCH_TEXT_SIZE];
 
-        json_object_set_new(json, key, json_string(data_epoch_format(e, text)));
+        if (map.reading)
+                return data_epoch_parse(json_get_string(map.json, key), epoch) == 0;
+        json_map_write(map, key, json_string(data_epoch_format(*epoch, text)));
+        return true;
 }
 
-static bool parse_epoch_member(const json_t *json, const char *key, struct epoch *ret_epoch)
+/* Maps the version of the synchronous set, which both files have. Returns false if the epoch cannot be read. */
+static bool map_sync_set(struct json_map map, struct epoch *epoch, uint32_t *serial)
 {
-        const char *text = json_string_value(json_object_get(json, key));
+        bool valid = map_epoch(map, "epoch", epoch);
 
-        return text != NULL && data_epoch_parse(text, ret_epoch) == 0;
+        JSON_MAP_INT(map, "serial", *serial);
+        return valid;
+}
+
+/* Returns false if a required member cannot be read. */
+static bool map_state(struct json_map map, struct data_persistent_state *state)
+{
+        bool valid = map_sync_set(map, &state->epoch, &state->serial);
+
+        JSON_MAP_BOOL(map, "unproven", state->unproven);
+        JSON_MAP_BOOL(map, "seen_out", state->seen_out);
+        JSON_MAP_TEXT(map, "followed", state->followed);
+        valid &= map_epoch(map, "led", &state->led);
+        JSON_MAP_BOOL(map, "left", state->left);
+        (void)map_epoch(map, "choice", &state->choice); /* Earlier releases do not write it. */
+        JSON_MAP_BOOL(map, "restored", state->restored);
+        JSON_MAP_OPTIONAL_TEXT(map, "mount", state->mount);
+        JSON_MAP_TEXT(map, "note", state->note);
+        return valid;
 }
 
 /* Parses a JSON file. Returns 0 or a negative errno. A missing file yields 0 and NULL. */
@@ -83,22 +106,10 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
         *ret_memory = m;
         if (json == NULL)
                 return r;
-        m.unproven = json_is_true(json_object_get(json, "unproven"));
-        m.seen_out = json_is_true(json_object_get(json, "seen_out"));
-        m.left = json_is_true(json_object_get(json, "left"));
-        m.restored = json_is_true(json_object_get(json, "restored"));
-        (void)parse_epoch_member(json, "choice", &m.choice); /* Earlier releases do not write it. */
-        m.serial = (uint32_t)json_integer_value(json_object_get(json, "serial"));
-        text_copy(m.note, sizeof(m.note),
-                  json_is_string(json_object_get(json, "note"))
-                          ? json_string_value(json_object_get(json, "note"))
-                          : "");
-        if (json_has_string(json, "data", s->data))
-                text_copy(m.mount, sizeof(m.mount), json_get_string(json, "mount"));
-        const char *followed = json_string_value(json_object_get(json, "followed"));
-        text_copy(m.followed, sizeof(m.followed), followed == NULL ? "" : followed);
-        if (!is_for_this_resource(s, json) || !parse_epoch_member(json, "epoch", &m.epoch) ||
-            !parse_epoch_member(json, "led", &m.led))
+        bool valid = map_state(json_map_reader(json), &m);
+        if (!json_has_string(json, "data", s->data))
+                m.mount[0] = '\0'; /* The mount point is that of another data directory. */
+        if (!valid || !is_for_this_resource(s, json))
                 r = -EBADMSG;
         else
                 *ret_memory = m;
@@ -148,18 +159,7 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
         json_t *json = identity_to_json(s);
 
         json_object_set_new(json, "data", json_string(s->data));
-        set_epoch_member(json, "epoch", m->epoch);
-        json_object_set_new(json, "serial", json_integer(m->serial));
-        json_object_set_new(json, "unproven", json_boolean(m->unproven));
-        json_object_set_new(json, "seen_out", json_boolean(m->seen_out));
-        json_object_set_new(json, "followed", json_string(m->followed));
-        set_epoch_member(json, "led", m->led);
-        json_object_set_new(json, "left", json_boolean(m->left));
-        set_epoch_member(json, "choice", m->choice);
-        json_object_set_new(json, "restored", json_boolean(m->restored));
-        if (m->mount[0])
-                json_object_set_new(json, "mount", json_string(m->mount));
-        json_object_set_new(json, "note", json_string(m->note));
+        map_state((struct json_map){.json = json}, (struct data_persistent_state *)m);
         return last_save_error = save_json_file(s->memory, json, true);
 }
 
@@ -199,8 +199,8 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
                 return DATA_REPLICA_STALE;
         if (json == NULL)
                 return data_state_node_ever_had_data(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
-        uint32_t serial = (uint32_t)json_integer_value(json_object_get(json, "serial"));
-        bool good = is_for_this_resource(s, json) && parse_epoch_member(json, "epoch", &epoch) &&
+        uint32_t serial = 0;
+        bool good = is_for_this_resource(s, json) && map_sync_set(json_map_reader(json), &epoch, &serial) &&
                     !epoch_is_none(epoch) && !is_sync_set_older(epoch, serial, m->epoch, m->serial) &&
                     !m->unproven;
         json_decref(json);
@@ -220,8 +220,7 @@ static int write_marker(const struct data_settings *s, struct epoch epoch, uint3
         json_t *json = identity_to_json(s);
 
         build_marker_path(s, path);
-        set_epoch_member(json, "epoch", epoch);
-        json_object_set_new(json, "serial", json_integer(serial));
+        map_sync_set((struct json_map){.json = json}, &epoch, &serial);
         return save_json_file(path, json, false);
 }
 

@@ -4,7 +4,6 @@
 
 #include "api/view_health.h"
 #include "api/view_json.h"
-#include "api/view_problems.h"
 #include "base/text.h"
 
 #include <assert.h>
