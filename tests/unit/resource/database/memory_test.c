@@ -95,6 +95,33 @@ static void load_recorded_state(const char *more, struct data_persistent_state *
         assert_int_equal(data_state_load(&s, ret_state), 0);
 }
 
+static void test_recorded_mount_point_applies_only_to_its_data_directory(void **state)
+{
+        static const char recorded[] =
+                "{\n \"cluster\": \"lab\",\n \"group\": \"g\",\n \"resource\": \"r\",\n \"node\": \"alpha\",\n"
+                " \"data\": \"/srv/db/main\",\n \"epoch\": \"3.4\",\n \"serial\": 5,\n \"unproven\": false,\n"
+                " \"seen_out\": false,\n \"followed\": \"\",\n \"led\": \"3.4\",\n \"left\": true,\n"
+                " \"choice\": \"0.0\",\n \"restored\": false,\n \"mount\": \"/srv/db\",\n \"note\": \"\"\n}";
+        struct data_settings settings = s;
+        struct data_persistent_state loaded;
+        char saved[4096];
+
+        text_copy(settings.data, sizeof(settings.data), "/srv/db/main");
+        assert_int_equal(file_replace(s.memory, recorded, strlen(recorded), 0600), 0);
+        assert_int_equal(data_state_load(&settings, &loaded), 0);
+        assert_string_equal(loaded.mount, "/srv/db");
+        assert_int_equal(data_state_save(&settings, &loaded), 0);
+        assert_int_equal(file_read(s.memory, saved, sizeof(saved)), strlen(recorded));
+        assert_memory_equal(saved, recorded, strlen(recorded));
+
+        assert_int_equal(data_state_load(&s, &loaded), 0);
+        assert_string_equal(loaded.mount, "");
+
+        load_recorded_state(", \"data\": \"/srv/db/main\"", &loaded); /* as earlier releases write it */
+        assert_int_equal(data_state_load(&settings, &loaded), 0);
+        assert_string_equal(loaded.mount, "");
+}
+
 static void test_data_from_before_a_choice_must_be_kept(void **state)
 {
         static struct data_context d;
@@ -169,10 +196,11 @@ static void test_another_name(void **state)
 
 int main(void)
 {
-        const struct CMUnitTest tests[] = {cmocka_unit_test(test_life_of_a_copy),
-                                           cmocka_unit_test(test_data_from_before_a_choice_must_be_kept),
-                                           cmocka_unit_test(test_damaged),
-                                           cmocka_unit_test(test_another_name)};
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_life_of_a_copy),
+                cmocka_unit_test(test_data_from_before_a_choice_must_be_kept),
+                cmocka_unit_test(test_recorded_mount_point_applies_only_to_its_data_directory),
+                cmocka_unit_test(test_damaged), cmocka_unit_test(test_another_name)};
 
         return cmocka_run_group_tests(tests, begin, end);
 }
