@@ -238,7 +238,8 @@ static bool try_fallback_executable(struct supervisor *s, const char *how, bool 
         return true;
 }
 
-static void schedule_restart(struct supervisor *s, const char *how, instant now)
+/* haven-core exits with status 0 if it wants to be restarted, for example after a change of the membership. */
+static void schedule_restart(struct supervisor *s, int status, const char *how, instant now)
 {
         char delay[DURATION_TEXT_SIZE];
         bool exited_early = instant_before(now, instant_add(s->core_started, CORE_STABLE_UPTIME));
@@ -251,7 +252,10 @@ static void schedule_restart(struct supervisor *s, const char *how, instant now)
         size_t last = ARRAY_SIZE(restart_delay_ms) - 1, step = s->early_exits ? s->early_exits - 1 : 0;
         span wait = span_ms(restart_delay_ms[step > last ? last : step]);
         s->restart_at = instant_add(now, wait);
-        if (wait.us == 0)
+        if (status == 0)
+                log_info(
+                        "the haven-core process exited for a planned restart; havend is restarting it while services keep running");
+        else if (wait.us == 0)
                 log_warning(
                         "the haven-core process ended unexpectedly (%s); havend is restarting it while services keep running",
                         how);
@@ -303,7 +307,7 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
                 s->detached = shared_state_is_detached(s->shared) && supervisor_detach(s);
                 request_exit(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
         } else {
-                schedule_restart(s, how, now);
+                schedule_restart(s, status, how, now);
         }
 }
 

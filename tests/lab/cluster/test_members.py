@@ -113,6 +113,7 @@ def test_a_nodes_own_address_changes_while_everything_runs(pair, prober):
     change(("{10.77.0.2}", "{10.77.1.2}"), ("{10.77.0.21}", "{10.77.1.1}"))
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1 and "node beta: this change affects every working link" in refused.stderr
+    assert "planned restart" in c["alpha"].log() and "ended unexpectedly" not in c["alpha"].log()
     assert epochs(c) == held
     assert client.outage(begin, now()) < 0.5
 
