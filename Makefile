@@ -75,17 +75,17 @@ lint: clang ## Check the formatting and run the linters
 	tests/format || [ $$? = 77 ]
 	tests/lint $(BUILD)/clang
 
-demo: demo-built ## Cut the power of a web server during ten thousand requests (as root)
+demo: deps-demo $(BUILD)/build.ninja ## Cut the power of a web server during ten thousand requests (as root)
+	ninja -C $(BUILD) demo-programs lab-tools
 	HAVEN_BUILD=$(BUILD) demo/run
 
-demo-up: demo-built ## Start the demo cluster and leave it running
+# The user may try any command on this cluster, so all programs are built.
+demo-up: deps-demo all ## Start the demo cluster and leave it running
+	ninja -C $(BUILD) lab-tools
 	HAVEN_BUILD=$(BUILD) demo/run up
 
 demo-down: ## Remove the demo cluster
 	HAVEN_BUILD=$(BUILD) demo/run down
-
-demo-built: deps-demo all
-	ninja -C $(BUILD) lab-tools
 
 # Warnings do not stop an installation, even in a build directory that `make test` has configured.
 install: deps $(BUILD)/build.ninja ## Install below DESTDIR and PREFIX (default: /usr/local)
@@ -115,4 +115,4 @@ help: ## List the targets
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
 
 .PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly explore rules test test-full test-unit test-lab \
-	clang clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs settings-index reference help
+	clang clang-options fuzz lint demo demo-up demo-down install uninstall deb docs settings-index reference help
