@@ -214,30 +214,30 @@ static void test_backup_with_current_marker(struct scenario_context *s)
 }
 
 const struct scenario scenarios_data_restore[] = {
-        REPLICATION_SCENARIO("copies-backup-has-current-marker",
+        REPLICATION_SCENARIO("replication-recent-backup-is-not-promoted",
                              "K7: a recent backup is not promoted, although its marker is the present one",
                              test_backup_with_current_marker),
-        REPLICATION_SCENARIO("copies-backup-is-put-back",
+        REPLICATION_SCENARIO("replication-restored-backup-is-outdated",
                              "K7: data restored from a backup does not count as up to date",
                              test_backup_is_restored),
         REPLICATION_SCENARIO(
-                "copies-replaced-as-it-joined",
+                "replication-data-replaced-while-joining",
                 "K7: data replaced just after a replica became synchronous does not count as up to date",
                 test_data_replaced_after_join),
-        {"copies-asked-out-in-vain",
+        {"replication-uncommitted-removal-proves-nothing",
          "K7: an uncommitted removal from the synchronous set does not validate restored data",
          {.nodes = 5, .replicated = 1, .arbiter = &arbiter_witness},
          test_uncommitted_sync_set_removal},
         REPLICATION_SCENARIO(
-                "copies-restored-beside-an-old-choice",
+                "replication-restore-with-old-choice",
                 "K7: an old acceptance of data loss in a state file does not apply to restored data",
                 test_restore_with_stale_accept_loss),
         REPLICATION_SCENARIO(
-                "copies-restored-after-the-choice",
+                "replication-restore-after-choice",
                 "K7: an operator's acceptance of data loss expires once a replica becomes synchronous",
                 test_restore_after_accept_loss),
         REPLICATION_SCENARIO(
-                "copies-choice-reaches-absent-node",
+                "replication-choice-reaches-absent-node",
                 "K12: a node that was off learns of an operator's choice before it resynchronizes",
                 test_absent_node_learns_choice),
         {0}};

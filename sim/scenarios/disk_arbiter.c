@@ -317,7 +317,7 @@ static void test_vote_after_long_lease(struct scenario_context *s)
 }
 
 const struct scenario scenarios_disk_arbiter[] = {
-        {"disk-renewal-lands-between-last-look-and-ballot",
+        {"disk-late-renewal-restarts-wait",
          "a lease renewal written just before a candidate's ballot restarts the candidate's wait",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_renewal_between_read_and_ballot},
@@ -325,11 +325,11 @@ const struct scenario scenarios_disk_arbiter[] = {
          "the cluster recovers without split brain after both nodes write a ballot for one term",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_two_ballots_in_one_term},
-        {"disk-late-old-write-over-new",
+        {"disk-new-core-waits-for-pending-write",
          "a restarted haven-core waits for its predecessor's pending write to the arbiter disk",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_late_write_of_previous_core},
-        {"disk-renewal-comes-back-late",
+        {"disk-lease-counts-from-write",
          "a renewed lease is measured from the start of the write to the arbiter disk",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_renewal_completes_late},
@@ -349,7 +349,7 @@ const struct scenario scenarios_disk_arbiter[] = {
          "the surviving node takes over and keeps all groups although the arbiter disk is slow",
          {.nodes = 2, .arbiter = &arbiter_disk, .arbiter_dead = {3000000}},
          test_election_with_slow_disk},
-        {"disk-long-promise-is-waited-for",
+        {"disk-failover-waits-for-long-lease",
          "a failover during a partition waits for the arbiter disk's longer failure timeout",
          {.nodes = 2, .arbiter = &arbiter_disk, .arbiter_dead = {3000000}},
          test_failover_awaits_disk_timeout},

@@ -125,11 +125,11 @@ static void test_read_only_lease_renewal(struct scenario_context *s)
 }
 
 const struct scenario scenarios_etcd_arbiter[] = {
-        {"etcd-answers-near-the-end-of-the-lease",
+        {"etcd-lease-counts-from-request",
          "a lease is measured from the sending of the request to etcd, not from the reply",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_reply_near_lease_end},
-        {"etcd-both-write",
+        {"etcd-concurrent-writes-elect-one",
          "only one node wins the election when both nodes write the etcd key concurrently",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_concurrent_writes},

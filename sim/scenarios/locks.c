@@ -139,7 +139,7 @@ static void test_lock_is_revoked(struct scenario_context *s)
 }
 
 const struct scenario scenarios_locks[] = {
-        {"lock-goes-to-each-in-its-turn",
+        {"lock-is-granted-in-turn",
          "the requesting nodes get a lock in turn, each time with a higher epoch",
          {.nodes = 3, .locks = true},
          test_lock_is_granted_round_robin},
@@ -155,11 +155,11 @@ const struct scenario scenarios_locks[] = {
          "a lock is not granted again too early when havend and then haven-core restart",
          {.nodes = 3, .locks = true},
          test_havend_then_core_restart},
-        {"lock-waits-for-the-last-to-know-it",
+        {"lock-waits-for-upgrade",
          "no lock is granted until every node runs a release that supports locks",
          {.nodes = 3, .locks = true, .old_release = 4},
          test_no_locks_with_old_release},
-        {"lock-is-taken-away",
+        {"revoked-lock-gets-new-epoch",
          "a lock that an operator revokes is granted again with a higher epoch",
          {.nodes = 3, .locks = true},
          test_lock_is_revoked},

@@ -23,7 +23,7 @@
 
 /* --- the word --- */
 
-static void a_word_is_read_however_it_is_typed(void **state)
+static void token_parses_in_any_spelling(void **state)
 {
         char word[JOIN_TOKEN_SIZE], typed[2 * JOIN_TOKEN_SIZE], read[JOIN_TOKEN_SIZE];
         static const char like[][3] = {"0o", "0O", "1l", "1I", "2Z", "5s", "8B", "vU"};
@@ -48,7 +48,7 @@ static void a_word_is_read_however_it_is_typed(void **state)
         }
 }
 
-static void a_slip_is_noticed(void **state)
+static void token_typo_is_detected(void **state)
 {
         static const char alphabet[] = "0123456789acdefghjkmnpqrtvwxy";
         char word[JOIN_TOKEN_SIZE], wrong[JOIN_TOKEN_SIZE + 2], read[JOIN_TOKEN_SIZE];
@@ -90,7 +90,7 @@ static struct join_keys keys_of_both(struct join_keys *ret_other, const char *wo
         return mine;
 }
 
-static void who_knows_the_word_can_talk(void **state)
+static void matching_token_opens_the_channel(void **state)
 {
         struct join_keys there, here = keys_of_both(&there, "word");
         uint8_t sealed[64 + JOIN_AUTH_TAG_SIZE];
@@ -105,7 +105,7 @@ static void who_knows_the_word_can_talk(void **state)
         }
 }
 
-static void who_does_not_know_it_gets_and_gives_nothing(void **state)
+static void wrong_token_exchanges_no_data(void **state)
 {
         struct join_handshake asking, other;
         struct join_keys keys;
@@ -130,7 +130,7 @@ static void who_does_not_know_it_gets_and_gives_nothing(void **state)
         assert_false(join_handshake_finish(&asking, answer, &keys));
 }
 
-static void each_bit_matters(void **state)
+static void flipped_bit_is_rejected(void **state)
 {
         struct join_handshake asking, copy;
         struct join_keys keys;
@@ -165,7 +165,7 @@ static void each_bit_matters(void **state)
 
 /* --- the parcel --- */
 
-static void a_parcel_arrives_whole_or_not_at_all(void **state)
+static void partial_bundle_is_rejected(void **state)
 {
         struct join_bundle p = {.cluster = "shop",
                                 .inviter = "web1",
@@ -225,7 +225,7 @@ static void edits_to(const char *before, const char *after)
         free(text);
 }
 
-static void a_node_is_written_where_a_person_would(void **state)
+static void node_is_inserted_into_the_configuration(void **state)
 {
         edits_to(HEAD WEB1, HEAD WEB1 WEB2);
         edits_to(HEAD "node web1 { address = {10.0.0.1} }", HEAD "node web1 { address = {10.0.0.1} }\n" WEB2);
@@ -278,7 +278,7 @@ static bool is_there(const char *name)
         return access(in(name), F_OK) == 0;
 }
 
-static void files_are_placed_and_taken_back(void **state)
+static void files_are_installed_and_rolled_back(void **state)
 {
         struct join_undo_log p = {0};
         struct stat st;
@@ -316,14 +316,14 @@ static void files_are_placed_and_taken_back(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_word_is_read_however_it_is_typed),
-                cmocka_unit_test(a_slip_is_noticed),
-                cmocka_unit_test(who_knows_the_word_can_talk),
-                cmocka_unit_test(who_does_not_know_it_gets_and_gives_nothing),
-                cmocka_unit_test(each_bit_matters),
-                cmocka_unit_test(a_parcel_arrives_whole_or_not_at_all),
-                cmocka_unit_test(a_node_is_written_where_a_person_would),
-                cmocka_unit_test(files_are_placed_and_taken_back),
+                cmocka_unit_test(token_parses_in_any_spelling),
+                cmocka_unit_test(token_typo_is_detected),
+                cmocka_unit_test(matching_token_opens_the_channel),
+                cmocka_unit_test(wrong_token_exchanges_no_data),
+                cmocka_unit_test(flipped_bit_is_rejected),
+                cmocka_unit_test(partial_bundle_is_rejected),
+                cmocka_unit_test(node_is_inserted_into_the_configuration),
+                cmocka_unit_test(files_are_installed_and_rolled_back),
         };
 
         return sodium_init() == -1 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);

@@ -107,7 +107,7 @@ static int swept(void **state)
         return 0;
 }
 
-static void what_is_written_is_read_back(void **state)
+static void events_are_read_back(void **state)
 {
         struct journal *j = opened();
 
@@ -123,7 +123,7 @@ static void what_is_written_is_read_back(void **state)
         journal_close(j);
 }
 
-static void numbers_go_on_after_a_restart(void **state)
+static void numbering_continues_after_restart(void **state)
 {
         struct journal *j = opened();
 
@@ -136,7 +136,7 @@ static void numbers_go_on_after_a_restart(void **state)
         journal_close(j);
 }
 
-static void the_last_n_and_those_after_a_number_can_be_asked_for(void **state)
+static void events_are_selected_by_count_and_number(void **state)
 {
         struct journal *j = opened();
 
@@ -157,7 +157,7 @@ static void the_last_n_and_those_after_a_number_can_be_asked_for(void **state)
         journal_close(j);
 }
 
-static void a_line_cut_by_a_power_cut_loses_that_line_alone(void **state)
+static void partial_line_loses_only_one_event(void **state)
 {
         struct journal *j = opened();
 
@@ -173,7 +173,7 @@ static void a_line_cut_by_a_power_cut_loses_that_line_alone(void **state)
         journal_close(j);
 }
 
-static void blocks_of_zeros_and_nonsense_are_passed_over(void **state)
+static void garbage_is_skipped(void **state)
 {
         struct journal *j = opened();
 
@@ -202,7 +202,7 @@ static struct journal *filled(struct journal *j, const char *text, int count, ui
         return reopened(j);
 }
 
-static void a_full_file_makes_room_and_is_read_across(void **state)
+static void full_file_is_rotated_and_still_read(void **state)
 {
         struct journal *j = opened();
         char text[320];
@@ -241,7 +241,7 @@ static size_t in_use(void)
         return all.uordblks + all.hblkhd;
 }
 
-static void it_takes_no_more_memory_however_long_it_goes_on(void **state)
+static void memory_use_is_bounded(void **state)
 {
         struct journal *j = opened();
         struct view_event e;
@@ -264,7 +264,7 @@ static void it_takes_no_more_memory_however_long_it_goes_on(void **state)
 }
 
 /* A pipe that nobody empties stands for the disk. */
-static void a_disk_that_hangs_holds_up_nobody(void **state)
+static void hung_disk_does_not_block(void **state)
 {
         char text[320];
         int error = 0;
@@ -297,7 +297,7 @@ static void a_disk_that_hangs_holds_up_nobody(void **state)
         close(disk);
 }
 
-static void a_file_that_is_none_of_ours_does_not_stop_the_node(void **state)
+static void foreign_file_does_not_prevent_startup(void **state)
 {
         FILE *f = fopen(path, "w");
 
@@ -313,7 +313,7 @@ static void a_file_that_is_none_of_ours_does_not_stop_the_node(void **state)
         journal_close(j);
 }
 
-static void odd_bytes_are_numbered_and_kept_readable(void **state)
+static void invalid_bytes_are_sanitized(void **state)
 {
         struct journal *j = opened();
         char text[400];
@@ -334,16 +334,16 @@ int main(void)
 {
         signal(SIGPIPE, SIG_IGN); /* as the core does */
         const struct CMUnitTest tests[] = {
-                TEST(what_is_written_is_read_back),
-                TEST(numbers_go_on_after_a_restart),
-                TEST(the_last_n_and_those_after_a_number_can_be_asked_for),
-                TEST(a_line_cut_by_a_power_cut_loses_that_line_alone),
-                TEST(blocks_of_zeros_and_nonsense_are_passed_over),
-                TEST(a_full_file_makes_room_and_is_read_across),
-                TEST(it_takes_no_more_memory_however_long_it_goes_on),
-                TEST(a_disk_that_hangs_holds_up_nobody),
-                TEST(a_file_that_is_none_of_ours_does_not_stop_the_node),
-                TEST(odd_bytes_are_numbered_and_kept_readable),
+                TEST(events_are_read_back),
+                TEST(numbering_continues_after_restart),
+                TEST(events_are_selected_by_count_and_number),
+                TEST(partial_line_loses_only_one_event),
+                TEST(garbage_is_skipped),
+                TEST(full_file_is_rotated_and_still_read),
+                TEST(memory_use_is_bounded),
+                TEST(hung_disk_does_not_block),
+                TEST(foreign_file_does_not_prevent_startup),
+                TEST(invalid_bytes_are_sanitized),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

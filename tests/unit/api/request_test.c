@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void a_request_is_read(void **state)
+static void valid_request_is_parsed(void **state)
 {
         char error[REQUEST_ERROR_SIZE];
         struct request r;
@@ -43,7 +43,7 @@ static void a_request_is_read(void **state)
 }
 
 /* One that holds line ends, terminal codes or a turned direction would forge log lines, mails and screens. */
-static void what_people_say_is_one_line_of_plain_text(void **state)
+static void user_text_is_one_plain_line(void **state)
 {
         static const char *const bad[] = {"on it\\n<0>web: lost", "\\u001b[31mred", "\\u202egpj.exe",
                                           "\\u0085"};
@@ -64,7 +64,7 @@ static void what_people_say_is_one_line_of_plain_text(void **state)
         assert_string_equal(r.text, "Jörg schaut, 磁盘");
 }
 
-static void what_is_watched_is_named_as_people_name_it(void **state)
+static void watch_target_names_are_parsed(void **state)
 {
         char error[REQUEST_ERROR_SIZE];
         struct request r;
@@ -84,7 +84,7 @@ static void what_is_watched_is_named_as_people_name_it(void **state)
         assert_non_null(strstr(error, "WATCH:SERVICE@HOST"));
 }
 
-static void what_is_wrong_is_said(void **state)
+static void invalid_request_is_explained(void **state)
 {
         const struct {
                 const char *line;
@@ -155,7 +155,7 @@ static void errors_have_codes(void **state)
                 assert_int_equal(request_parse(rows[i].line, strlen(rows[i].line), &r, error), rows[i].code);
 }
 
-static void bytes_that_are_no_text_are_refused(void **state)
+static void invalid_utf8_is_refused(void **state)
 {
         char error[REQUEST_ERROR_SIZE];
         struct request r;
@@ -169,12 +169,12 @@ static void bytes_that_are_no_text_are_refused(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_request_is_read),
-                cmocka_unit_test(what_people_say_is_one_line_of_plain_text),
-                cmocka_unit_test(what_is_watched_is_named_as_people_name_it),
-                cmocka_unit_test(what_is_wrong_is_said),
+                cmocka_unit_test(valid_request_is_parsed),
+                cmocka_unit_test(user_text_is_one_plain_line),
+                cmocka_unit_test(watch_target_names_are_parsed),
+                cmocka_unit_test(invalid_request_is_explained),
                 cmocka_unit_test(errors_have_codes),
-                cmocka_unit_test(bytes_that_are_no_text_are_refused),
+                cmocka_unit_test(invalid_utf8_is_refused),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,7 +173,7 @@ static void all_is_well(void)
                 turn();
 }
 
-static void questions_are_answered_in_order(void **state)
+static void queries_are_answered_in_order(void **state)
 {
         int fd = connected();
 
@@ -187,7 +187,7 @@ static void questions_are_answered_in_order(void **state)
         close(fd);
 }
 
-static void an_order_is_answered_when_it_is_done(void **state)
+static void command_is_answered_on_completion(void **state)
 {
         int fd = connected();
 
@@ -210,7 +210,7 @@ static void an_order_is_answered_when_it_is_done(void **state)
         close(fd);
 }
 
-static void many_orders_answered_at_once_do_not_pile_up(void **state)
+static void immediate_replies_do_not_accumulate(void **state)
 {
         int fd = connected();
 
@@ -226,7 +226,7 @@ static void many_orders_answered_at_once_do_not_pile_up(void **state)
 #define AHEAD 20000 /* requests, more than what is taken in and what the kernel holds */
 
 /* A client may go on asking while an order takes its time: it is not read from then, and loses nothing. */
-static void requests_ahead_of_a_slow_order_wait_their_turn(void **state)
+static void pipelined_requests_wait_for_a_slow_command(void **state)
 {
         static const char line[] = "{\"command\":\"explain\",\"group\":\"web\"}\n";
         static char all[AHEAD * (sizeof(line) - 1)];
@@ -274,7 +274,7 @@ static size_t hear_all(int fd, size_t most)
         return heard;
 }
 
-static void one_answer_may_be_as_large_as_it_is_and_the_next_only_when_it_was_fetched(void **state)
+static void large_reply_delays_the_next_until_read(void **state)
 {
         const char *ask = "{\"command\":\"lvs\"}\n";
         size_t size =
@@ -297,7 +297,7 @@ static void one_answer_may_be_as_large_as_it_is_and_the_next_only_when_it_was_fe
         all_is_well();
 }
 
-static void a_client_that_left_before_its_answer_harms_nobody(void **state)
+static void disconnect_before_reply_is_harmless(void **state)
 {
         int fd = connected();
 
@@ -312,7 +312,7 @@ static void a_client_that_left_before_its_answer_harms_nobody(void **state)
         all_is_well();
 }
 
-static void a_client_that_only_ended_its_side_still_gets_its_answer(void **state)
+static void half_closed_client_gets_its_reply(void **state)
 {
         int fd = connected();
 
@@ -326,7 +326,7 @@ static void a_client_that_only_ended_its_side_still_gets_its_answer(void **state
         is_closed(fd);
 }
 
-static void half_a_line_does_nothing(void **state)
+static void partial_line_is_ignored(void **state)
 {
         int fd = connected();
 
@@ -383,7 +383,7 @@ static void a_line_of_a_megabyte_is_refused(void **state)
         all_is_well();
 }
 
-static void of_a_hundred_clients_thirty_two_are_served(void **state)
+static void clients_are_limited_to_32(void **state)
 {
         int fds[100];
         int served = 0;
@@ -405,7 +405,7 @@ static void of_a_hundred_clients_thirty_two_are_served(void **state)
         all_is_well();
 }
 
-static void a_follower_hears_what_was_and_what_comes(void **state)
+static void subscriber_gets_past_and_new_events(void **state)
 {
         int fd = connected(), other = connected();
         struct view_event e;
@@ -463,7 +463,7 @@ static void a_watcher_gets_a_view_at_once_and_after_an_event(void **state)
         fail_msg("an event makes no view, or each of a burst one");
 }
 
-static void a_follower_that_does_not_read_is_dropped(void **state)
+static void stalled_subscriber_is_dropped(void **state)
 {
         int lazy = connected(), good = connected();
         struct view_event e = {.number = 1};
@@ -494,7 +494,7 @@ static void the_socket_is_for_root_and_its_group(void **state)
         assert_int_equal(st.st_mode & 07777, 0660);
 }
 
-static void a_living_socket_is_left_alone_and_a_dead_one_replaced(void **state)
+static void only_a_stale_socket_is_replaced(void **state)
 {
         struct api *second = NULL;
 
@@ -519,23 +519,23 @@ static void a_living_socket_is_left_alone_and_a_dead_one_replaced(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                TEST(questions_are_answered_in_order),
-                TEST(an_order_is_answered_when_it_is_done),
-                TEST(many_orders_answered_at_once_do_not_pile_up),
-                TEST(requests_ahead_of_a_slow_order_wait_their_turn),
-                TEST(one_answer_may_be_as_large_as_it_is_and_the_next_only_when_it_was_fetched),
-                TEST(a_client_that_left_before_its_answer_harms_nobody),
-                TEST(a_client_that_only_ended_its_side_still_gets_its_answer),
-                TEST(half_a_line_does_nothing),
+                TEST(queries_are_answered_in_order),
+                TEST(command_is_answered_on_completion),
+                TEST(immediate_replies_do_not_accumulate),
+                TEST(pipelined_requests_wait_for_a_slow_command),
+                TEST(large_reply_delays_the_next_until_read),
+                TEST(disconnect_before_reply_is_harmless),
+                TEST(half_closed_client_gets_its_reply),
+                TEST(partial_line_is_ignored),
                 TEST(a_line_in_single_bytes_is_one_request),
                 TEST(bad_json_gets_a_reason_and_the_next_line_works),
                 TEST(a_line_of_a_megabyte_is_refused),
-                TEST(of_a_hundred_clients_thirty_two_are_served),
-                TEST(a_follower_hears_what_was_and_what_comes),
+                TEST(clients_are_limited_to_32),
+                TEST(subscriber_gets_past_and_new_events),
                 TEST(a_watcher_gets_a_view_at_once_and_after_an_event),
-                TEST(a_follower_that_does_not_read_is_dropped),
+                TEST(stalled_subscriber_is_dropped),
                 TEST(the_socket_is_for_root_and_its_group),
-                TEST(a_living_socket_is_left_alone_and_a_dead_one_replaced),
+                TEST(only_a_stale_socket_is_replaced),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

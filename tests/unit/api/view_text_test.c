@@ -66,7 +66,7 @@ static void same_as_golden(const char *name, const char *text)
         assert_string_equal(text, golden);
 }
 
-static void every_situation_reads_as_it_should(void **state)
+static void status_matches_the_golden_files(void **state)
 {
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 rows[i].situation(&view);
@@ -76,7 +76,7 @@ static void every_situation_reads_as_it_should(void **state)
         }
 }
 
-static void no_line_ends_in_blanks_and_no_control_character_gets_through(void **state)
+static void output_has_no_trailing_spaces_or_control_characters(void **state)
 {
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 rows[i].situation(&view);
@@ -88,7 +88,7 @@ static void no_line_ends_in_blanks_and_no_control_character_gets_through(void **
         }
 }
 
-static void colours_change_no_word(void **state)
+static void colors_do_not_change_the_text(void **state)
 {
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 rows[i].situation(&view);
@@ -129,7 +129,7 @@ static void a_view_survives_json(void **state)
         }
 }
 
-static void the_promised_json_shape_is_there(void **state)
+static void json_has_the_documented_members(void **state)
 {
         const char *leader, *name, *state_name, *link, *node, *epoch, *kind;
         int held;
@@ -152,7 +152,7 @@ static void the_promised_json_shape_is_there(void **state)
         json_decref(json);
 }
 
-static void text_that_is_not_utf8_can_still_be_said(void **state)
+static void invalid_utf8_is_encoded(void **state)
 {
         situation_calm(&view);
         strcpy(view.group[0].text, "caf\xe9 down");
@@ -162,7 +162,7 @@ static void text_that_is_not_utf8_can_still_be_said(void **state)
         json_decref(json);
 }
 
-static void what_is_no_view_is_refused(void **state)
+static void invalid_view_is_refused(void **state)
 {
         const char *const bad[] = {"{}", "[]", "{\"quorum\": 1, \"nodes\": []}", "{\"quorum\": {}}"};
 
@@ -174,7 +174,7 @@ static void what_is_no_view_is_refused(void **state)
         assert_int_not_equal(view_from_json(NULL, &copy), 0);
 }
 
-static void an_older_or_newer_havend_can_be_read(void **state)
+static void views_of_other_releases_are_decoded(void **state)
 {
         json_t *json =
                 json_loads("{\"quorum\": {\"held\": true}, \"nodes\": [{\"name\": 5, \"news\": 1}, 7], "
@@ -187,7 +187,7 @@ static void an_older_or_newer_havend_can_be_read(void **state)
         json_decref(json);
 }
 
-static void changes_are_told_one_a_line(void **state)
+static void changes_are_printed_one_per_line(void **state)
 {
         char *text;
         size_t n;
@@ -271,15 +271,15 @@ static void an_event_is_one_line(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(every_situation_reads_as_it_should),
-                cmocka_unit_test(no_line_ends_in_blanks_and_no_control_character_gets_through),
-                cmocka_unit_test(colours_change_no_word),
+                cmocka_unit_test(status_matches_the_golden_files),
+                cmocka_unit_test(output_has_no_trailing_spaces_or_control_characters),
+                cmocka_unit_test(colors_do_not_change_the_text),
                 cmocka_unit_test(a_view_survives_json),
-                cmocka_unit_test(the_promised_json_shape_is_there),
-                cmocka_unit_test(text_that_is_not_utf8_can_still_be_said),
-                cmocka_unit_test(what_is_no_view_is_refused),
-                cmocka_unit_test(an_older_or_newer_havend_can_be_read),
-                cmocka_unit_test(changes_are_told_one_a_line),
+                cmocka_unit_test(json_has_the_documented_members),
+                cmocka_unit_test(invalid_utf8_is_encoded),
+                cmocka_unit_test(invalid_view_is_refused),
+                cmocka_unit_test(views_of_other_releases_are_decoded),
+                cmocka_unit_test(changes_are_printed_one_per_line),
                 cmocka_unit_test(a_problem_is_a_change_when_it_is_confirmed_and_when_it_clears),
                 cmocka_unit_test(ages_are_short),
                 cmocka_unit_test(an_event_is_one_line),

@@ -46,7 +46,7 @@ static instant at(int64_t ms)
         return instant_add(begin, span_ms(ms));
 }
 
-static void a_leader_shoots_once_the_other_is_silent_for_dead(void **state)
+static void leader_fences_after_the_failure_timeout(void **state)
 {
         struct bench b = new_bench();
 
@@ -73,7 +73,7 @@ static void a_follower_leaves_the_leader_a_head_start(void **state)
         assert_true(ask(&b, ARBITER_PREVOTE, begin, at(5700)));
 }
 
-static void who_is_heard_again_is_not_off_any_more(void **state)
+static void heartbeat_clears_the_fenced_state(void **state)
 {
         struct bench b = new_bench();
 
@@ -86,7 +86,7 @@ static void who_is_heard_again_is_not_off_any_more(void **state)
         assert_false(b.a.granted);
 }
 
-static void one_that_was_never_heard_is_left_alone(void **state)
+static void unseen_peer_is_not_fenced(void **state)
 {
         const struct peer_liveness never = {.silent_from = begin};
         struct bench b = new_bench();
@@ -101,7 +101,7 @@ static void one_that_was_never_heard_is_left_alone(void **state)
 
 /* The core before it heard the other, so it may power it off; but not for a silence in which nobody listened.
  */
-static void a_new_core_listens_for_dead_itself(void **state)
+static void new_core_waits_a_full_failure_timeout(void **state)
 {
         const struct peer_liveness before = {.ever_heard = true, .silent_from = begin};
         struct bench b = new_bench();
@@ -114,7 +114,7 @@ static void a_new_core_listens_for_dead_itself(void **state)
 }
 
 /* Heard long ago, but this node stood still since. */
-static void a_node_that_stood_still_listens_for_dead_anew(void **state)
+static void pause_restarts_the_failure_timeout(void **state)
 {
         const struct peer_liveness other = {.ever_heard = true, .heard = begin, .silent_from = at(9900)};
         struct bench b = new_bench();
@@ -123,7 +123,7 @@ static void a_node_that_stood_still_listens_for_dead_anew(void **state)
         assert_true(ask_of(&b, ARBITER_RENEW, other, at(10400)));
 }
 
-static void a_person_cannot_say_off_of_who_is_heard(void **state)
+static void confirm_off_is_refused_for_a_live_peer(void **state)
 {
         const struct peer_liveness other = seen(at(100));
         struct bench b = new_bench();
@@ -133,7 +133,7 @@ static void a_person_cannot_say_off_of_who_is_heard(void **state)
         assert_false(b.a.granted);
 }
 
-static void who_left_or_has_no_state_need_not_be_off(void **state)
+static void departed_or_stateless_peer_needs_no_fencing(void **state)
 {
         struct bench b = new_bench();
 
@@ -145,7 +145,7 @@ static void who_left_or_has_no_state_need_not_be_off(void **state)
         assert_int_equal(b.a.age.us, 0);
 }
 
-static void what_fails_is_tried_three_times(void **state)
+static void failed_fencing_is_tried_three_times(void **state)
 {
         struct bench b = new_bench();
         int tries = 0;
@@ -167,15 +167,15 @@ static void what_fails_is_tried_three_times(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_leader_shoots_once_the_other_is_silent_for_dead),
+                cmocka_unit_test(leader_fences_after_the_failure_timeout),
                 cmocka_unit_test(a_follower_leaves_the_leader_a_head_start),
-                cmocka_unit_test(who_is_heard_again_is_not_off_any_more),
-                cmocka_unit_test(one_that_was_never_heard_is_left_alone),
-                cmocka_unit_test(a_new_core_listens_for_dead_itself),
-                cmocka_unit_test(a_node_that_stood_still_listens_for_dead_anew),
-                cmocka_unit_test(a_person_cannot_say_off_of_who_is_heard),
-                cmocka_unit_test(who_left_or_has_no_state_need_not_be_off),
-                cmocka_unit_test(what_fails_is_tried_three_times),
+                cmocka_unit_test(heartbeat_clears_the_fenced_state),
+                cmocka_unit_test(unseen_peer_is_not_fenced),
+                cmocka_unit_test(new_core_waits_a_full_failure_timeout),
+                cmocka_unit_test(pause_restarts_the_failure_timeout),
+                cmocka_unit_test(confirm_off_is_refused_for_a_live_peer),
+                cmocka_unit_test(departed_or_stateless_peer_needs_no_fencing),
+                cmocka_unit_test(failed_fencing_is_tried_three_times),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

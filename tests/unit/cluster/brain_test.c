@@ -9,7 +9,7 @@
 
 /* --- who is heard --- */
 
-static void a_message_without_proof_makes_nobody_present(void **state)
+static void message_without_echo_does_not_mark_a_node_online(void **state)
 {
         struct bench *b = bench_new(3);
         struct message *m = message_from(b, BETA);
@@ -65,7 +65,7 @@ static void a_replayed_message_is_ignored(void **state)
         bench_free(b);
 }
 
-static void of_another_membership_nothing_counts(void **state)
+static void message_of_another_membership_is_ignored(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -82,7 +82,7 @@ static void of_another_membership_nothing_counts(void **state)
 
 /* --- votes --- */
 
-static void a_vote_is_said_only_once_it_is_on_disk(void **state)
+static void vote_is_sent_only_after_it_is_saved(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -103,7 +103,7 @@ static void a_vote_is_said_only_once_it_is_on_disk(void **state)
         bench_free(b);
 }
 
-static void one_vote_a_term(void **state)
+static void node_votes_once_per_term(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -121,7 +121,7 @@ static void one_vote_a_term(void **state)
 }
 
 /* Rule 2: who led has promised by leading, up to the moment it stepped down. */
-static void a_leader_that_stepped_down_vouches_for_nothing(void **state)
+static void former_leader_grants_no_lease(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -175,7 +175,7 @@ static void only_answers_of_this_term_give_a_lease(void **state)
         bench_free(b);
 }
 
-static void a_leader_s_lease_counts_from_what_was_answered(void **state)
+static void leader_lease_starts_at_the_acknowledged_heartbeat(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -206,7 +206,7 @@ static void hear_grant(struct bench *b, uint32_t seq, span length, struct versio
         hear(b, m);
 }
 
-static void a_grant_counts_from_what_it_answers_and_no_longer_than_a_lease(void **state)
+static void grant_starts_at_its_request_and_is_limited(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -222,7 +222,7 @@ static void a_grant_counts_from_what_it_answers_and_no_longer_than_a_lease(void 
         bench_free(b);
 }
 
-static void a_grant_under_a_document_we_do_not_have_is_not_applied(void **state)
+static void grant_for_an_unknown_document_is_ignored(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -234,7 +234,7 @@ static void a_grant_under_a_document_we_do_not_have_is_not_applied(void **state)
         bench_free(b);
 }
 
-static void a_grant_for_what_we_never_sent_is_not_applied(void **state)
+static void grant_for_an_unsent_request_is_ignored(void **state)
 {
         struct bench *b = bench_new(3);
 
@@ -246,7 +246,7 @@ static void a_grant_for_what_we_never_sent_is_not_applied(void **state)
 }
 
 /* What a leader sends to a node that fell silent gives it nothing: it is replaced in its time. */
-static void beats_to_the_silent_prolong_nothing(void **state)
+static void unanswered_heartbeats_extend_no_lease(void **state)
 {
         struct bench *b = bench_new(3);
         const struct assignment *web = &cluster_document(b->c)->group[0];
@@ -349,7 +349,7 @@ static void be_silent(struct bench *b, span length, span asks_after)
 
 /* A follower has to be elected before it may take: what it would take is asked about as early as a campaign
  * may begin, so that the answer is there in time; whatever the arbiter, for each taking asks. */
-static void a_follower_asks_about_its_silent_leader_s_address_in_time(void **state)
+static void follower_probes_the_address_of_a_silent_leader(void **state)
 {
         static const enum cluster_arbiter_type arbiters[] = {CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG};
 
@@ -360,7 +360,7 @@ static void a_follower_asks_about_its_silent_leader_s_address_in_time(void **sta
         }
 }
 
-static void in_a_long_silence_it_asks_so_late_that_the_answer_is_fresh(void **state)
+static void address_probe_is_delayed_until_its_result_is_fresh(void **state)
 {
         struct bench *b = follower_of_beta(CLUSTER_ARBITER_WEAK, span_s(5));
 
@@ -369,7 +369,7 @@ static void in_a_long_silence_it_asks_so_late_that_the_answer_is_fresh(void **st
 }
 
 /* The owner answers for its address, of course: kept, that would refuse it when the owner dies a moment later. */
-static void it_asks_no_more_when_the_owner_is_heard_again(void **state)
+static void address_probe_stops_when_the_owner_returns(void **state)
 {
         struct bench *b = follower_of_beta(CLUSTER_ARBITER_WEAK, span_ms(500));
 
@@ -383,7 +383,7 @@ static void it_asks_no_more_when_the_owner_is_heard_again(void **state)
 }
 
 /* Two files that differ: the leader's gives it to one node, ours would run it everywhere. */
-static void what_has_an_owner_is_not_run_everywhere(void **state)
+static void owned_group_does_not_run_everywhere(void **state)
 {
         struct bench *b = bench_new(2);
 
@@ -485,7 +485,7 @@ static void serve(struct bench *b, int turns, unsigned starts[static 2], struct 
 }
 
 /* Whoever comes after it stays, so it cannot be waited for. */
-static void what_broke_and_runs_everywhere_is_stopped_beside_who_comes_after_it(void **state)
+static void failed_everywhere_group_stops_despite_its_dependent(void **state)
 {
         struct bench *b = bench_new(1);
         struct cluster_settings settings = b->settings;
@@ -528,7 +528,7 @@ static void a_new_group_is_never_taken_for_a_lock(void **state)
         bench_free(b);
 }
 
-static void an_explanation_parts_the_state_from_its_reason(void **state)
+static void explanation_separates_state_and_reason(void **state)
 {
         struct bench *b = bench_new(3);
         char text[1024];
@@ -539,7 +539,7 @@ static void an_explanation_parts_the_state_from_its_reason(void **state)
         bench_free(b);
 }
 
-static void what_a_node_waits_for_is_told(void **state)
+static void missing_prerequisite_is_reported(void **state)
 {
         for (int files = 0; files < 2; files++) {
                 struct bench *b = bench_new(1);
@@ -566,7 +566,7 @@ static void what_a_node_waits_for_is_told(void **state)
         }
 }
 
-static void a_core_goes_on_from_the_ledger_s_term_and_saves_it(void **state)
+static void core_adopts_and_saves_the_term_in_shared_memory(void **state)
 {
         (void)state;
         struct bench *b = bench_new(3);
@@ -627,32 +627,32 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_new_group_is_never_taken_for_a_lock),
-                cmocka_unit_test(an_explanation_parts_the_state_from_its_reason),
-                cmocka_unit_test(what_a_node_waits_for_is_told),
-                cmocka_unit_test(a_message_without_proof_makes_nobody_present),
+                cmocka_unit_test(explanation_separates_state_and_reason),
+                cmocka_unit_test(missing_prerequisite_is_reported),
+                cmocka_unit_test(message_without_echo_does_not_mark_a_node_online),
                 cmocka_unit_test(an_echo_of_our_former_core_proves_nothing),
                 cmocka_unit_test(a_message_of_a_former_boot_is_ignored),
                 cmocka_unit_test(a_replayed_message_is_ignored),
-                cmocka_unit_test(of_another_membership_nothing_counts),
-                cmocka_unit_test(a_vote_is_said_only_once_it_is_on_disk),
-                cmocka_unit_test(one_vote_a_term),
+                cmocka_unit_test(message_of_another_membership_is_ignored),
+                cmocka_unit_test(vote_is_sent_only_after_it_is_saved),
+                cmocka_unit_test(node_votes_once_per_term),
                 cmocka_unit_test(a_command_result_of_a_later_release_has_a_text),
-                cmocka_unit_test(a_leader_that_stepped_down_vouches_for_nothing),
+                cmocka_unit_test(former_leader_grants_no_lease),
                 cmocka_unit_test(only_answers_of_this_term_give_a_lease),
-                cmocka_unit_test(a_leader_s_lease_counts_from_what_was_answered),
-                cmocka_unit_test(a_grant_counts_from_what_it_answers_and_no_longer_than_a_lease),
-                cmocka_unit_test(a_grant_under_a_document_we_do_not_have_is_not_applied),
-                cmocka_unit_test(a_grant_for_what_we_never_sent_is_not_applied),
-                cmocka_unit_test(beats_to_the_silent_prolong_nothing),
-                cmocka_unit_test(what_has_an_owner_is_not_run_everywhere),
+                cmocka_unit_test(leader_lease_starts_at_the_acknowledged_heartbeat),
+                cmocka_unit_test(grant_starts_at_its_request_and_is_limited),
+                cmocka_unit_test(grant_for_an_unknown_document_is_ignored),
+                cmocka_unit_test(grant_for_an_unsent_request_is_ignored),
+                cmocka_unit_test(unanswered_heartbeats_extend_no_lease),
+                cmocka_unit_test(owned_group_does_not_run_everywhere),
                 cmocka_unit_test(a_strong_arbiter_founds_no_cluster),
-                cmocka_unit_test(a_follower_asks_about_its_silent_leader_s_address_in_time),
-                cmocka_unit_test(in_a_long_silence_it_asks_so_late_that_the_answer_is_fresh),
-                cmocka_unit_test(it_asks_no_more_when_the_owner_is_heard_again),
-                cmocka_unit_test(a_core_goes_on_from_the_ledger_s_term_and_saves_it),
+                cmocka_unit_test(follower_probes_the_address_of_a_silent_leader),
+                cmocka_unit_test(address_probe_is_delayed_until_its_result_is_fresh),
+                cmocka_unit_test(address_probe_stops_when_the_owner_returns),
+                cmocka_unit_test(core_adopts_and_saves_the_term_in_shared_memory),
                 cmocka_unit_test(a_prevote_is_withdrawn_when_the_leader_returns),
                 cmocka_unit_test(a_node_alone_leads_and_runs_everything),
-                cmocka_unit_test(what_broke_and_runs_everywhere_is_stopped_beside_who_comes_after_it),
+                cmocka_unit_test(failed_everywhere_group_stops_despite_its_dependent),
         };
 
         return cmocka_run_group_tests_name("brain", tests, NULL, NULL);

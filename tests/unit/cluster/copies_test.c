@@ -111,7 +111,7 @@ static void a_leader_takes_each_request_of_the_present_epoch_once(void **state)
 }
 
 /* K7 */
-static void what_was_restored_is_given_nothing(void **state)
+static void restored_replica_is_not_assigned(void **state)
 {
         struct play p = beta_owns();
         struct epoch before = web(&p)->epoch;
@@ -150,7 +150,7 @@ static void engine_says(struct play *p, struct primary_report seen)
 }
 
 /* K1 */
-static void what_was_seen_before_the_order_to_wait_makes_no_copy_count(void **state)
+static void outdated_report_makes_no_replica_synchronous(void **state)
 {
         struct play p = alpha_owns();
         const uint64_t beta = 1U << BETA;
@@ -170,7 +170,7 @@ static void what_was_seen_before_the_order_to_wait_makes_no_copy_count(void **st
 }
 
 /* K6 */
-static void the_next_core_asks_under_another_number(void **state)
+static void new_core_uses_a_new_request_number(void **state)
 {
         struct play p = alpha_owns();
         struct bench *b = p.b;
@@ -220,7 +220,7 @@ static void beta_leads(struct bench *b, uint32_t n, uint8_t owner)
 }
 
 /* K8: forgotten, it would make alpha go back to beta, and take back what it has confirmed to gamma. */
-static void nobody_is_followed_by_a_document_that_is_not_on_disk(void **state)
+static void replica_follows_only_a_saved_document(void **state)
 {
         struct play p = begin(REPLICA_DATA_MARKED, REPLICA_DATA_NONE);
         struct bench *b = p.b;
@@ -241,10 +241,10 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_leader_takes_each_request_of_the_present_epoch_once),
-                cmocka_unit_test(what_was_restored_is_given_nothing),
-                cmocka_unit_test(what_was_seen_before_the_order_to_wait_makes_no_copy_count),
-                cmocka_unit_test(the_next_core_asks_under_another_number),
-                cmocka_unit_test(nobody_is_followed_by_a_document_that_is_not_on_disk),
+                cmocka_unit_test(restored_replica_is_not_assigned),
+                cmocka_unit_test(outdated_report_makes_no_replica_synchronous),
+                cmocka_unit_test(new_core_uses_a_new_request_number),
+                cmocka_unit_test(replica_follows_only_a_saved_document),
         };
 
         return cmocka_run_group_tests_name("copies", tests, NULL, NULL);

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-static void what_is_written_reads_back(void **state)
+static void document_survives_encoding(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -30,7 +30,7 @@ static void what_is_written_reads_back(void **state)
         }
 }
 
-static void the_largest_fits(void **state)
+static void largest_document_fits(void **state)
 {
         static struct document d;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -43,7 +43,7 @@ static void the_largest_fits(void **state)
 }
 
 /* A release that writes other bytes cannot read its own disk after an upgrade. */
-static void the_bytes_are_those_of_the_golden_file(void **state)
+static void encoding_matches_the_golden_file(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -58,7 +58,7 @@ static void the_bytes_are_those_of_the_golden_file(void **state)
         assert_true(sample_documents_equal(&d, &back));
 }
 
-static void cut_short_or_longer_changes_nothing(void **state)
+static void wrong_length_is_refused(void **state)
 {
         static struct document d, back, before;
         uint8_t bytes[DOCUMENT_BYTES_MAX + 1] = {0};
@@ -106,7 +106,7 @@ static size_t document_of_tomorrow(uint8_t *bytes)
 }
 
 /* Rule 27: a node of today that leads or hands over must not lose what tomorrow's nodes have agreed on. */
-static void fields_of_a_later_release_are_handed_on(void **state)
+static void unknown_fields_are_preserved(void **state)
 {
         static struct document today;
         uint8_t bytes[DOCUMENT_BYTES_MAX + 64];
@@ -160,7 +160,7 @@ static void an_earlier_release_reads_a_shorter_heartbeat(void **state)
 }
 
 /* One empty field at the end, which an earlier release hands on. */
-static void it_says_that_the_cluster_was_founded_without_times(void **state)
+static void default_timing_flag_is_encoded(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX], with[DOCUMENT_BYTES_MAX];
@@ -177,7 +177,7 @@ static void it_says_that_the_cluster_was_founded_without_times(void **state)
         assert_false(back.auto_tuning);
 }
 
-static void a_recorded_arbiter_has_these_bytes(void **state)
+static void arbiter_matches_its_sample(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -193,7 +193,7 @@ static void a_recorded_arbiter_has_these_bytes(void **state)
         assert_int_equal(document_decode(bytes, n + 12, &back), -EBADMSG);
 }
 
-static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state)
+static void maintenance_matches_its_sample(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -215,7 +215,7 @@ static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state
         assert_int_equal(back.group[1].maintenance.resource, 0x0a0b0c0d);
 }
 
-static void a_migration_has_these_bytes(void **state)
+static void migration_matches_its_sample(void **state)
 {
         static const uint8_t recorded[] = {10, 0, 18, 1, 2, 0, 0, 0, 3, 0, 0, 0, 4, 0, 0, 0, 5, 0, 0, 0, 6};
         static struct document d, back;
@@ -239,7 +239,7 @@ static void a_migration_has_these_bytes(void **state)
         assert_int_equal(document_decode(bytes, n, &back), -EBADMSG);
 }
 
-static void a_choice_of_data_has_these_bytes(void **state)
+static void data_choice_matches_its_sample(void **state)
 {
         static const uint8_t recorded[] = {11, 0, 8, 0, 0, 0, 5, 0, 0, 1, 2};
         static struct document d, back;
@@ -259,7 +259,7 @@ static void a_choice_of_data_has_these_bytes(void **state)
         assert_int_equal(document_decode(bytes, n, &back), -EBADMSG);
 }
 
-static void files_in_doubt_have_these_bytes(void **state)
+static void files_in_doubt_match_their_sample(void **state)
 {
         static const uint8_t recorded[] = {11, 0, 8, 0, 0, 0, 5, 0, 0, 1, 2, 12, 0, 0};
         static struct document d, back;
@@ -274,7 +274,7 @@ static void files_in_doubt_have_these_bytes(void **state)
         assert_true(sample_documents_equal(&d, &back));
 }
 
-static void a_detached_node_has_these_bytes(void **state)
+static void detached_node_matches_its_sample(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -291,7 +291,7 @@ static void a_detached_node_has_these_bytes(void **state)
         assert_false(back.member[1].detached);
 }
 
-static void more_unknown_than_can_be_kept_is_refused(void **state)
+static void too_many_unknown_fields_are_refused(void **state)
 {
         static struct document back;
         uint8_t bytes[DOCUMENT_BYTES_MAX + 64];
@@ -304,7 +304,7 @@ static void more_unknown_than_can_be_kept_is_refused(void **state)
         assert_int_equal(document_decode(bytes, n + more, &back), -EBADMSG);
 }
 
-static void changed_bits_never_read_as_the_same(void **state)
+static void flipped_bit_never_decodes_as_equal(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -323,7 +323,7 @@ static void changed_bits_never_read_as_the_same(void **state)
         }
 }
 
-static void random_bytes_are_read_as_they_are_or_not_at_all(void **state)
+static void random_bytes_round_trip_or_are_refused(void **state)
 {
         static struct document back;
         uint8_t bytes[256];
@@ -342,7 +342,7 @@ static void random_bytes_are_read_as_they_are_or_not_at_all(void **state)
         }
 }
 
-static void values_that_cannot_be_are_refused(void **state)
+static void invalid_values_are_refused(void **state)
 {
         static struct document d, back;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
@@ -407,23 +407,23 @@ static void a_full_document_takes_no_more_groups(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_written_reads_back),
-                cmocka_unit_test(the_largest_fits),
-                cmocka_unit_test(the_bytes_are_those_of_the_golden_file),
-                cmocka_unit_test(a_recorded_arbiter_has_these_bytes),
-                cmocka_unit_test(cut_short_or_longer_changes_nothing),
-                cmocka_unit_test(fields_of_a_later_release_are_handed_on),
+                cmocka_unit_test(document_survives_encoding),
+                cmocka_unit_test(largest_document_fits),
+                cmocka_unit_test(encoding_matches_the_golden_file),
+                cmocka_unit_test(arbiter_matches_its_sample),
+                cmocka_unit_test(wrong_length_is_refused),
+                cmocka_unit_test(unknown_fields_are_preserved),
                 cmocka_unit_test(an_earlier_release_reads_a_shorter_heartbeat),
-                cmocka_unit_test(it_says_that_the_cluster_was_founded_without_times),
-                cmocka_unit_test(maintenance_of_a_node_and_of_a_resource_has_these_bytes),
-                cmocka_unit_test(a_migration_has_these_bytes),
-                cmocka_unit_test(a_choice_of_data_has_these_bytes),
-                cmocka_unit_test(files_in_doubt_have_these_bytes),
-                cmocka_unit_test(a_detached_node_has_these_bytes),
-                cmocka_unit_test(more_unknown_than_can_be_kept_is_refused),
-                cmocka_unit_test(changed_bits_never_read_as_the_same),
-                cmocka_unit_test(random_bytes_are_read_as_they_are_or_not_at_all),
-                cmocka_unit_test(values_that_cannot_be_are_refused),
+                cmocka_unit_test(default_timing_flag_is_encoded),
+                cmocka_unit_test(maintenance_matches_its_sample),
+                cmocka_unit_test(migration_matches_its_sample),
+                cmocka_unit_test(data_choice_matches_its_sample),
+                cmocka_unit_test(files_in_doubt_match_their_sample),
+                cmocka_unit_test(detached_node_matches_its_sample),
+                cmocka_unit_test(too_many_unknown_fields_are_refused),
+                cmocka_unit_test(flipped_bit_never_decodes_as_equal),
+                cmocka_unit_test(random_bytes_round_trip_or_are_refused),
+                cmocka_unit_test(invalid_values_are_refused),
                 cmocka_unit_test(a_group_listed_twice_is_refused),
                 cmocka_unit_test(versions_are_ordered_by_term_author_and_number),
                 cmocka_unit_test(a_full_document_takes_no_more_groups),

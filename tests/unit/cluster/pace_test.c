@@ -38,7 +38,7 @@ static int64_t dead_ms(const struct delay_stats *p)
                                                   TUNING_TIMEOUT_MAX, true));
 }
 
-static void every_choice_is_possible(void **state)
+static void every_tuned_timing_is_valid(void **state)
 {
         for (int64_t late = 0; late <= 4000; late++) {
                 bool repeats = late % 2;
@@ -53,7 +53,7 @@ static void every_choice_is_possible(void **state)
         }
 }
 
-static void too_little_calm_says_nothing(void **state)
+static void too_few_samples_give_no_estimate(void **state)
 {
         instant now;
         struct delay_stats *p = begin(&now);
@@ -65,7 +65,7 @@ static void too_little_calm_says_nothing(void **state)
         free(p);
 }
 
-static void the_quieter_it_is_the_shorter(void **state)
+static void smaller_delays_shorten_the_timeout(void **state)
 {
         static const int64_t usual[] = {1, 10, 30, 100};
         int64_t before = 0;
@@ -81,7 +81,7 @@ static void the_quieter_it_is_the_shorter(void **state)
         assert_int_equal(before, 700);
 }
 
-static void what_came_late_once_counts_at_once_and_for_a_week(void **state)
+static void single_delay_counts_for_a_week(void **state)
 {
         instant now;
         struct delay_stats *p = begin(&now);
@@ -104,7 +104,7 @@ static void what_came_late_once_counts_at_once_and_for_a_week(void **state)
         free(p);
 }
 
-static void down_step_by_step_and_up_at_once(void **state)
+static void timeout_falls_gradually_and_rises_at_once(void **state)
 {
         static const int64_t down[] = {300, 200, 170, 150, 100, 80, 60, 40, 30, 30};
         span now = span_ms(500);
@@ -124,7 +124,7 @@ static void down_step_by_step_and_up_at_once(void **state)
                 1000);
 }
 
-static void it_does_not_leave_its_bounds(void **state)
+static void timeout_stays_within_its_bounds(void **state)
 {
         assert_int_equal(span_to_ms(tuning_next_timeout(span_ms(100), span_ms(1), false, span_ms(500),
                                                         TUNING_TIMEOUT_MAX, true)),
@@ -144,12 +144,12 @@ static void it_does_not_leave_its_bounds(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(every_choice_is_possible),
-                cmocka_unit_test(too_little_calm_says_nothing),
-                cmocka_unit_test(the_quieter_it_is_the_shorter),
-                cmocka_unit_test(what_came_late_once_counts_at_once_and_for_a_week),
-                cmocka_unit_test(down_step_by_step_and_up_at_once),
-                cmocka_unit_test(it_does_not_leave_its_bounds),
+                cmocka_unit_test(every_tuned_timing_is_valid),
+                cmocka_unit_test(too_few_samples_give_no_estimate),
+                cmocka_unit_test(smaller_delays_shorten_the_timeout),
+                cmocka_unit_test(single_delay_counts_for_a_week),
+                cmocka_unit_test(timeout_falls_gradually_and_rises_at_once),
+                cmocka_unit_test(timeout_stays_within_its_bounds),
         };
 
         return cmocka_run_group_tests_name("pace", tests, NULL, NULL);

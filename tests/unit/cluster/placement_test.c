@@ -256,7 +256,7 @@ static void expect_places(struct stage *s, const char *where)
                 assert_int_equal(where[g], s->p[g].to == NODE_NONE ? '-' : 'A' + s->p[g].to);
 }
 
-static void each_situation_has_its_place(void **state)
+static void single_group_is_placed_as_expected(void **state)
 {
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 const struct row *r = &rows[i];
@@ -283,7 +283,7 @@ static void each_situation_has_its_place(void **state)
 }
 
 /* Failing nodes one after the other moves the group down its list and never to a node that is not on it. */
-static void a_group_keeps_to_its_list(void **state)
+static void group_runs_only_on_listed_nodes(void **state)
 {
         struct stage s;
 
@@ -299,7 +299,7 @@ static void a_group_keeps_to_its_list(void **state)
 }
 
 /* As keepalived's priorities and weights: 150 and 100, and a script that costs 60. */
-static void the_higher_number_has_it(void **state)
+static void higher_preference_wins(void **state)
 {
         struct stage s;
 
@@ -328,7 +328,7 @@ static void the_higher_number_has_it(void **state)
 
 /* --- several groups --- */
 
-static void a_node_takes_no_more_than_it_carries(void **state)
+static void capacity_is_not_exceeded(void **state)
 {
         struct stage s;
 
@@ -343,7 +343,7 @@ static void a_node_takes_no_more_than_it_carries(void **state)
         expect_places(&s, "AABC");
 }
 
-static void two_active_and_a_spare_that_carries_one(void **state)
+static void spare_node_takes_only_one_group(void **state)
 {
         struct stage s;
 
@@ -364,7 +364,7 @@ static void two_active_and_a_spare_that_carries_one(void **state)
         expect_places(&s, "AC");
 }
 
-static void who_matters_less_gives_way_only_when_it_must(void **state)
+static void lower_priority_is_displaced_only_if_necessary(void **state)
 {
         struct stage s;
 
@@ -405,7 +405,7 @@ static void a_group_makes_room_for_one_that_can_run_nowhere_else(void **state)
         expect_places(&s, "A-");
 }
 
-static void with_is_one_fate(void **state)
+static void colocated_groups_move_together(void **state)
 {
         struct stage s;
 
@@ -429,7 +429,7 @@ static void with_is_one_fate(void **state)
         assert_int_equal(s.p[2].unit, 1 << 2);
 }
 
-static void with_needs_room_for_all(void **state)
+static void colocated_groups_need_capacity_for_all(void **state)
 {
         struct stage s;
 
@@ -444,7 +444,7 @@ static void with_needs_room_for_all(void **state)
         expect_places(&s, "AAB");
 }
 
-static void apart_is_never_together(void **state)
+static void apart_groups_never_share_a_node(void **state)
 {
         struct stage s;
 
@@ -473,7 +473,7 @@ static void failback_waits_for_room(void **state)
         expect_places(&s, "A-");
 }
 
-static void what_comes_after_a_stopped_one_is_stopped(void **state)
+static void dependent_of_a_stopped_group_is_stopped(void **state)
 {
         struct stage s;
 
@@ -488,7 +488,7 @@ static void what_comes_after_a_stopped_one_is_stopped(void **state)
         expect_places(&s, "AAA");
 }
 
-static void what_runs_everywhere_takes_room_and_has_no_place(void **state)
+static void everywhere_group_uses_capacity_without_an_owner(void **state)
 {
         struct stage s;
 
@@ -504,7 +504,7 @@ static void what_runs_everywhere_takes_room_and_has_no_place(void **state)
 
 /* Whatever the nodes and the wishes: no more than capacity, together and apart as told, the same answer again
  * when it has been carried out, and nobody moved who could have stayed. */
-static void any_situation_obeys_and_is_at_rest(void **state)
+static void random_placement_is_valid_and_stable(void **state)
 {
         uint32_t random = 1;
         struct stage s;
@@ -559,20 +559,20 @@ static void any_situation_obeys_and_is_at_rest(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(each_situation_has_its_place),
-                cmocka_unit_test(a_group_keeps_to_its_list),
-                cmocka_unit_test(the_higher_number_has_it),
-                cmocka_unit_test(a_node_takes_no_more_than_it_carries),
-                cmocka_unit_test(two_active_and_a_spare_that_carries_one),
-                cmocka_unit_test(who_matters_less_gives_way_only_when_it_must),
+                cmocka_unit_test(single_group_is_placed_as_expected),
+                cmocka_unit_test(group_runs_only_on_listed_nodes),
+                cmocka_unit_test(higher_preference_wins),
+                cmocka_unit_test(capacity_is_not_exceeded),
+                cmocka_unit_test(spare_node_takes_only_one_group),
+                cmocka_unit_test(lower_priority_is_displaced_only_if_necessary),
                 cmocka_unit_test(a_group_makes_room_for_one_that_can_run_nowhere_else),
-                cmocka_unit_test(with_is_one_fate),
-                cmocka_unit_test(with_needs_room_for_all),
-                cmocka_unit_test(apart_is_never_together),
+                cmocka_unit_test(colocated_groups_move_together),
+                cmocka_unit_test(colocated_groups_need_capacity_for_all),
+                cmocka_unit_test(apart_groups_never_share_a_node),
                 cmocka_unit_test(failback_waits_for_room),
-                cmocka_unit_test(what_comes_after_a_stopped_one_is_stopped),
-                cmocka_unit_test(what_runs_everywhere_takes_room_and_has_no_place),
-                cmocka_unit_test(any_situation_obeys_and_is_at_rest),
+                cmocka_unit_test(dependent_of_a_stopped_group_is_stopped),
+                cmocka_unit_test(everywhere_group_uses_capacity_without_an_owner),
+                cmocka_unit_test(random_placement_is_valid_and_stable),
         };
 
         return cmocka_run_group_tests_name("placement", tests, NULL, NULL);

@@ -88,7 +88,7 @@ static void make_key(struct node *node, struct key *key, int64_t ms, uint32_t te
         assert_true(!node->a.state_lost && node->a.highest_term == term);
 }
 
-static void one_vote_of_a_term_whoever_reads_the_key(void **state)
+static void key_gives_one_vote_per_term(void **state)
 {
         static struct node alpha, beta;
         static struct key key;
@@ -104,7 +104,7 @@ static void one_vote_of_a_term_whoever_reads_the_key(void **state)
 }
 
 /* Rule 6: a copy of the store is put back; a node was told more than stands there now. */
-static void a_key_of_an_older_day_is_no_state(void **state)
+static void restored_key_is_invalid(void **state)
 {
         static struct node alpha, beta;
         static struct key key, copy;
@@ -138,7 +138,7 @@ static void a_key_of_an_older_day_is_no_state(void **state)
 
 /* A backup of the store was put back and brought on: revision and length are what beta saw, the renewal is
  * another, and of now. Beta may not take it for the one that it saw long ago. */
-static void a_renewal_after_a_backup_is_not_the_one_seen_before(void **state)
+static void renewal_after_a_restore_is_detected(void **state)
 {
         static struct node alpha, beta;
         static struct key key, copy;
@@ -201,7 +201,7 @@ static void many_renewals_do_not_fill_the_store(void **state)
 }
 
 /* A node of release 22ef7ed does not know the second key. */
-static void who_sees_no_quiet_renewals_gets_no_vote(void **state)
+static void candidate_unaware_of_quiet_renewals_gets_no_vote(void **state)
 {
         static struct node alpha, beta;
         static struct key key, first;
@@ -217,7 +217,7 @@ static void who_sees_no_quiet_renewals_gets_no_vote(void **state)
 }
 
 /* Beta has seen the key unchanged for minutes: that says nothing of alpha, which renews it. */
-static void who_renews_quietly_is_woken_before_a_vote(void **state)
+static void quiet_leader_is_woken_before_a_vote(void **state)
 {
         static struct node alpha, beta;
         static struct key key;
@@ -296,12 +296,12 @@ static void a_full_store_renews_nothing_after_a_long_pause(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(one_vote_of_a_term_whoever_reads_the_key),
-                cmocka_unit_test(a_key_of_an_older_day_is_no_state),
-                cmocka_unit_test(a_renewal_after_a_backup_is_not_the_one_seen_before),
+                cmocka_unit_test(key_gives_one_vote_per_term),
+                cmocka_unit_test(restored_key_is_invalid),
+                cmocka_unit_test(renewal_after_a_restore_is_detected),
                 cmocka_unit_test(many_renewals_do_not_fill_the_store),
-                cmocka_unit_test(who_sees_no_quiet_renewals_gets_no_vote),
-                cmocka_unit_test(who_renews_quietly_is_woken_before_a_vote),
+                cmocka_unit_test(candidate_unaware_of_quiet_renewals_gets_no_vote),
+                cmocka_unit_test(quiet_leader_is_woken_before_a_vote),
                 cmocka_unit_test(a_full_store_ends_no_quiet_lease),
                 cmocka_unit_test(a_full_store_renews_nothing_after_a_long_pause),
         };

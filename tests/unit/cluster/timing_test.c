@@ -27,7 +27,7 @@ static const struct row {
         {"no heartbeat", 0, 500, false},
 };
 
-static void what_the_user_may_ask_for(void **state)
+static void configured_timing_is_validated(void **state)
 {
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 struct timing t = timing_derive(span_ms(rows[i].heartbeat_ms), span_ms(rows[i].dead_ms));
@@ -38,7 +38,7 @@ static void what_the_user_may_ask_for(void **state)
 
 /* In whole numbers of microseconds: a lease counted by the slowest clock, and the letting go after it, end
  * before dead as counted by the fastest. */
-static void a_lease_ends_before_anybody_calls_its_holder_dead(void **state)
+static void lease_expires_before_the_failure_timeout(void **state)
 {
         for (int64_t dead = 50; dead <= 60000; dead += dead / 7) {
                 struct timing t = timing_derive(span_us(dead * 1000 / 5), span_ms(dead));
@@ -51,7 +51,7 @@ static void a_lease_ends_before_anybody_calls_its_holder_dead(void **state)
         }
 }
 
-static void the_default_is_what_is_documented(void **state)
+static void default_timing_matches_the_manual(void **state)
 {
         struct timing t = timing_derive(span_ms(100), span_ms(500));
 
@@ -79,7 +79,7 @@ static void a_slower_arbiter_has_a_lease_of_its_own(void **state)
 }
 
 /* Each inequality refuses by itself. */
-static void what_breaks_one_of_them_is_refused(void **state)
+static void inconsistent_timing_is_refused(void **state)
 {
         struct timing good = timing_derive(span_ms(100), span_ms(500)), t;
 
@@ -106,11 +106,11 @@ static void what_breaks_one_of_them_is_refused(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_the_user_may_ask_for),
-                cmocka_unit_test(a_lease_ends_before_anybody_calls_its_holder_dead),
-                cmocka_unit_test(the_default_is_what_is_documented),
+                cmocka_unit_test(configured_timing_is_validated),
+                cmocka_unit_test(lease_expires_before_the_failure_timeout),
+                cmocka_unit_test(default_timing_matches_the_manual),
                 cmocka_unit_test(a_slower_arbiter_has_a_lease_of_its_own),
-                cmocka_unit_test(what_breaks_one_of_them_is_refused),
+                cmocka_unit_test(inconsistent_timing_is_refused),
         };
 
         return cmocka_run_group_tests_name("timing", tests, NULL, NULL);

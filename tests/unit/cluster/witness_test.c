@@ -56,7 +56,7 @@ static const struct row {
         {"a look promises nothing", 1200, ARBITER_PROBE, BETA, 1, true, false, 8},
 };
 
-static void rules_in_the_order_of_a_life(void **state)
+static void request_sequence_follows_the_voting_rules(void **state)
 {
         static struct witness w;
         const struct witness_state kept = {.voter = true, .term = 3};
@@ -103,7 +103,7 @@ static void a_document_is_kept_handed_over_and_never_replaced_by_an_older_one(vo
         assert_memory_equal(a.document, document, sizeof(document));
 }
 
-static void copies_replays_and_questions_of_an_earlier_life_are_not_judged(void **state)
+static void duplicate_and_outdated_requests_are_ignored(void **state)
 {
         static struct witness w;
         const struct witness_state kept = {.voter = true, .term = 3};
@@ -125,7 +125,7 @@ static void copies_replays_and_questions_of_an_earlier_life_are_not_judged(void 
 }
 
 /* Rule 6. */
-static void without_its_state_it_is_silent_for_dead_and_then_readmitted(void **state)
+static void stateless_witness_is_readmitted_after_the_timeout(void **state)
 {
         static struct witness w;
         static const struct {
@@ -163,7 +163,7 @@ static void without_its_state_it_is_silent_for_dead_and_then_readmitted(void **s
 }
 
 /* Rule 6: it only ever grows, so less than what it has told is an older copy. */
-static void a_copy_of_an_older_day_is_no_state(void **state)
+static void restored_state_is_invalid(void **state)
 {
         static const struct {
                 const char *what;
@@ -218,11 +218,11 @@ static void a_copy_of_an_older_day_is_no_state(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(rules_in_the_order_of_a_life),
+                cmocka_unit_test(request_sequence_follows_the_voting_rules),
                 cmocka_unit_test(a_document_is_kept_handed_over_and_never_replaced_by_an_older_one),
-                cmocka_unit_test(copies_replays_and_questions_of_an_earlier_life_are_not_judged),
-                cmocka_unit_test(without_its_state_it_is_silent_for_dead_and_then_readmitted),
-                cmocka_unit_test(a_copy_of_an_older_day_is_no_state),
+                cmocka_unit_test(duplicate_and_outdated_requests_are_ignored),
+                cmocka_unit_test(stateless_witness_is_readmitted_after_the_timeout),
+                cmocka_unit_test(restored_state_is_invalid),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,7 +23,7 @@ static void check_words(char **argv, const char *const *expected)
         assert_null(argv[i]);
 }
 
-static void words_are_parted_as_a_shell_parts_them(void **state)
+static void arguments_are_split_as_in_a_shell(void **state)
 {
         static const struct {
                 const char *text;
@@ -50,7 +50,7 @@ static void words_are_parted_as_a_shell_parts_them(void **state)
         }
 }
 
-static void what_only_a_shell_could_do_is_refused(void **state)
+static void shell_syntax_is_refused(void **state)
 {
         static const struct {
                 const char *text;
@@ -83,7 +83,7 @@ static void what_only_a_shell_could_do_is_refused(void **state)
         }
 }
 
-static void words_put_together_part_again(void **state)
+static void joined_arguments_split_again(void **state)
 {
         static const char *const rows[][6] = {
                 {"/bin/a"},
@@ -116,9 +116,9 @@ static void plain_words_are_not_quoted(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(words_are_parted_as_a_shell_parts_them),
-                cmocka_unit_test(what_only_a_shell_could_do_is_refused),
-                cmocka_unit_test(words_put_together_part_again),
+                cmocka_unit_test(arguments_are_split_as_in_a_shell),
+                cmocka_unit_test(shell_syntax_is_refused),
+                cmocka_unit_test(joined_arguments_split_again),
                 cmocka_unit_test(plain_words_are_not_quoted),
         };
 

@@ -88,7 +88,7 @@ static const struct row {
                 "alert webhook { url = https://hooks.example.org/Hid" n                                      \
                 "  header = \"Authorization: Bearer Hid" n "\" }\n"
 
-static void secrets_are_told_to_nobody(void **state)
+static void secrets_are_masked(void **state)
 {
         struct config *old = parsed(SECRETS("1")), *fresh = parsed(SECRETS("2"));
         char *told = NULL, *shown = NULL;
@@ -203,7 +203,7 @@ static size_t lines(const char *text)
         return n;
 }
 
-static void each_change_is_told_in_a_line(void **state)
+static void each_change_is_reported_in_one_line(void **state)
 {
         struct config *old = parsed(ALL);
 
@@ -250,7 +250,7 @@ static void naming_the_default_times_is_a_change(void **state)
         config_free(old);
 }
 
-static void what_is_kept_for_the_next_core_differs_in_nothing(void **state)
+static void saved_configuration_is_identical(void **state)
 {
         static const char *const files[] = {ALL, "cluster c { profile = default }" NODES,
                                             "cluster c { profile = auto }" NODES};
@@ -267,7 +267,7 @@ static void what_is_kept_for_the_next_core_differs_in_nothing(void **state)
         }
 }
 
-static void what_a_running_cluster_cannot_take_is_refused(void **state)
+static void change_that_needs_a_restart_is_refused(void **state)
 {
         struct config *old = parsed(ALL);
 
@@ -321,7 +321,7 @@ static void a_link_stays_if_both_ends_and_its_number_do(void **state)
         config_free(old);
 }
 
-static void equal_groups_and_resources_are_told_from_others(void **state)
+static void changed_groups_and_resources_are_detected(void **state)
 {
         struct config *old = parsed(ALL), *same = parsed(ALL),
                       *other = parsed(CLUSTER NODES GROUP CHECK "restart = \"1 in 5m\" }" ALERT),
@@ -344,16 +344,16 @@ static void equal_groups_and_resources_are_told_from_others(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(each_change_is_told_in_a_line),
+                cmocka_unit_test(each_change_is_reported_in_one_line),
                 cmocka_unit_test(naming_the_default_times_is_a_change),
-                cmocka_unit_test(what_is_kept_for_the_next_core_differs_in_nothing),
-                cmocka_unit_test(what_a_running_cluster_cannot_take_is_refused),
-                cmocka_unit_test(secrets_are_told_to_nobody),
+                cmocka_unit_test(saved_configuration_is_identical),
+                cmocka_unit_test(change_that_needs_a_restart_is_refused),
+                cmocka_unit_test(secrets_are_masked),
                 cmocka_unit_test(secrets_among_options_are_hidden),
                 cmocka_unit_test(the_first_release_has_the_same_digests),
                 cmocka_unit_test(defaults_of_newer_settings_are_written_as_they_are_printed),
                 cmocka_unit_test(a_link_stays_if_both_ends_and_its_number_do),
-                cmocka_unit_test(equal_groups_and_resources_are_told_from_others),
+                cmocka_unit_test(changed_groups_and_resources_are_detected),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -28,7 +28,7 @@ static char *out_of(const char *conf)
         return file_text(path);
 }
 
-static void is_refused_with_these_words(void **state)
+static void invalid_file_gives_the_expected_errors(void **state)
 {
         const char *path = *state;
         char *said = NULL;
@@ -60,7 +60,7 @@ static void check_reads_back(struct config *c, const char *text)
         free(text_again);
 }
 
-static void is_printed_in_full_and_reads_back(void **state)
+static void valid_file_is_printed_and_reads_back(void **state)
 {
         assert_int_equal(chdir(SOURCE "/right"), 0);
         struct config *c = loaded(*state);
@@ -99,7 +99,7 @@ static void digest_does_not_depend_on_comments_order_and_includes(void **state)
         config_free(third);
 }
 
-static void a_machine_is_known_by_its_host_name(void **state)
+static void node_is_found_by_host_name(void **state)
 {
         struct config *c =
                 parsed("cluster c { }\nnode web1 { address = 10.0.0.1 }\nnode DB.example.org { address = "
@@ -123,7 +123,7 @@ static void a_machine_is_known_by_its_host_name(void **state)
         config_free(c);
 }
 
-static void a_file_that_is_not_there_is_named(void **state)
+static void missing_file_is_reported(void **state)
 {
         char *said = NULL;
         size_t size = 0;
@@ -172,7 +172,7 @@ static void a_command_gets_its_host_once(void **state)
 #define ALIAS(n)     "address 10.0.0.1" #n "/24 { provider = hetzner-alias  provider-credentials = /t }\n"
 #define FIVE_ALIASES ALIAS(1) ALIAS(2) ALIAS(3) ALIAS(4) ALIAS(5)
 
-static void what_may_be_meant_otherwise_is_told(void **state)
+static void suspicious_settings_cause_warnings(void **state)
 {
         static const char *const cases[][2] = {
                 {"check smtp { address = 10.0.0.9 }", "greeting takes longer than 1s"},
@@ -239,7 +239,7 @@ static void an_exclude_pattern_that_cannot_match_is_a_warning(void **state)
         }
 }
 
-static void a_password_in_a_url_is_shown_to_nobody(void **state)
+static void url_password_is_masked(void **state)
 {
         static const char *const urls[][2] = {
                 {"http://bob:Pass:7@10.0.0.7:99/ok?a=b@c", "http://bob:***@10.0.0.7:99/ok?***"},
@@ -345,7 +345,7 @@ static char *many_addresses(size_t groups, int capacity)
         return text;
 }
 
-static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
+static void addresses_are_limited_by_shared_memory(void **state)
 {
         static_assert(VIRTUAL_IPS_MAX == SHARED_ADDRESSES_MAX + SHARED_EXTRA_ADDRESSES_MAX,
                       "what config.h says of the ledger");
@@ -375,7 +375,7 @@ static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
 }
 
 /* Of two sides that both go on each would take the disk from the other, again and again. */
-static void a_disk_alone_is_no_proof_where_a_split_has_two_sides(void **state)
+static void disk_is_no_proof_if_split_brain_is_possible(void **state)
 {
         static const struct {
                 const char *arbiter, *guard;
@@ -501,7 +501,7 @@ static void an_example_means_the_same_in_whatever_form_it_is_saved(void **state)
 #define NBSP "\u00a0"
 
 /* Each blank, one after the other, becomes one that only looks so. In a comment that means nothing. */
-static void a_blank_that_only_looks_like_one_is_named_with_its_line(void **state)
+static void unicode_space_is_reported_with_its_line(void **state)
 {
         assert_int_equal(chdir(EXAMPLES), 0);
         struct config *c = loaded(*state);
@@ -581,7 +581,7 @@ static void a_thousand_services_of_ten_servers_are_read_and_read_back(void **sta
         config_free(c);
 }
 
-static void what_is_wrong_with_a_long_text_is_said(void **state)
+static void error_about_a_long_value_keeps_its_reason(void **state)
 {
         char text[8192] = "cluster c { }\nnode a { address = 10.0.0.1  check tcp { port = 1  send = ",
              *said = NULL;
@@ -638,7 +638,7 @@ static void add_files(const char *directory, CMUnitTestFunction test)
 }
 
 /* A server that boots after an upgrade does not stay away for what the first release took. */
-static void what_an_earlier_release_took_is_run_by(void **state)
+static void lenient_load_accepts_files_of_earlier_releases(void **state)
 {
         static const char *const names[] = {"mail-addresses", "blanks-of-another-kind", "latin-1",
                                             "misleading-in-quotes", "mount-points"};
@@ -663,7 +663,7 @@ static void what_an_earlier_release_took_is_run_by(void **state)
 }
 
 /* The sums of these two names are equal: one of the checks was never looked at. */
-static void two_checks_never_share_a_number(void **state)
+static void check_ids_are_unique(void **state)
 {
         struct config *c = parsed("cluster x { }\nnode a { address = {10.0.0.1} }\n"
                                   "group g260618 { nodes = {a}  address 10.0.0.2/24 { }\n"
@@ -681,27 +681,27 @@ static void two_checks_never_share_a_number(void **state)
 int main(void)
 {
         const struct CMUnitTest others[] = {
-                cmocka_unit_test(what_an_earlier_release_took_is_run_by),
-                cmocka_unit_test(two_checks_never_share_a_number),
+                cmocka_unit_test(lenient_load_accepts_files_of_earlier_releases),
+                cmocka_unit_test(check_ids_are_unique),
                 cmocka_unit_test(digest_does_not_depend_on_comments_order_and_includes),
                 cmocka_unit_test(a_command_gets_its_host_once),
-                cmocka_unit_test(what_may_be_meant_otherwise_is_told),
+                cmocka_unit_test(suspicious_settings_cause_warnings),
                 cmocka_unit_test(an_exclude_pattern_that_cannot_match_is_a_warning),
-                cmocka_unit_test(a_password_in_a_url_is_shown_to_nobody),
-                cmocka_unit_test(a_file_that_is_not_there_is_named),
-                cmocka_unit_test(a_machine_is_known_by_its_host_name),
-                cmocka_unit_test(a_node_gets_no_more_addresses_than_the_ledger_holds),
-                cmocka_unit_test(a_disk_alone_is_no_proof_where_a_split_has_two_sides),
+                cmocka_unit_test(url_password_is_masked),
+                cmocka_unit_test(missing_file_is_reported),
+                cmocka_unit_test(node_is_found_by_host_name),
+                cmocka_unit_test(addresses_are_limited_by_shared_memory),
+                cmocka_unit_test(disk_is_no_proof_if_split_brain_is_possible),
                 cmocka_unit_test(any_text_is_printed_so_that_it_reads_back),
                 cmocka_unit_test(a_thousand_services_of_ten_servers_are_read_and_read_back),
-                cmocka_unit_test(what_is_wrong_with_a_long_text_is_said),
+                cmocka_unit_test(error_about_a_long_value_keeps_its_reason),
                 cmocka_unit_test(a_file_that_is_too_large_is_not_read),
         };
 
-        add_files(SOURCE "/wrong", is_refused_with_these_words);
-        add_files(SOURCE "/right", is_printed_in_full_and_reads_back);
+        add_files(SOURCE "/wrong", invalid_file_gives_the_expected_errors);
+        add_files(SOURCE "/right", valid_file_is_printed_and_reads_back);
         add_files(EXAMPLES, example_reads_back);
-        add_files(EXAMPLES, a_blank_that_only_looks_like_one_is_named_with_its_line);
+        add_files(EXAMPLES, unicode_space_is_reported_with_its_line);
         add_files(EXAMPLES, an_example_means_the_same_in_whatever_form_it_is_saved);
         if (test_count < FILES_LEAST)
                 return 1;

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-static void is_read_and_written(void **state)
+static void period_is_parsed_and_printed(void **state)
 {
         static const struct {
                 const char *text;
@@ -54,7 +54,7 @@ static void is_read_and_written(void **state)
         }
 }
 
-static void holds_when_it_says(void **state)
+static void period_matches_its_times(void **state)
 {
         enum { SUN, MON, TUE, WED, THU, FRI, SAT };
         static const struct {
@@ -97,8 +97,8 @@ static void holds_when_it_says(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(is_read_and_written),
-                cmocka_unit_test(holds_when_it_says),
+                cmocka_unit_test(period_is_parsed_and_printed),
+                cmocka_unit_test(period_matches_its_times),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,7 +24,7 @@ static const char *with_check(const char *check)
         return text;
 }
 
-static void an_odd_rhythm_is_told(void **state)
+static void unusual_check_timing_causes_a_warning(void **state)
 {
         static const char *const cases[][2] = {
                 {"tcp { interval = 2s  timeout = 5s  fall = 3 }",
@@ -48,7 +48,7 @@ static void an_odd_rhythm_is_told(void **state)
         }
 }
 
-static void a_contradiction_is_refused_to_who_writes_it(void **state)
+static void contradiction_is_refused_in_strict_mode(void **state)
 {
         const char *text = with_check("smtp { verify = yes }");
         char *said = NULL;
@@ -130,8 +130,8 @@ static void the_nft_limit_does_not_prevent_a_start(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(an_odd_rhythm_is_told),
-                cmocka_unit_test(a_contradiction_is_refused_to_who_writes_it),
+                cmocka_unit_test(unusual_check_timing_causes_a_warning),
+                cmocka_unit_test(contradiction_is_refused_in_strict_mode),
                 cmocka_unit_test(nft_limits_the_servers_of_a_service),
                 cmocka_unit_test(the_nft_limit_does_not_prevent_a_start),
         };

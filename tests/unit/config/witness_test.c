@@ -35,7 +35,7 @@ static char *read_as(const char *text, struct witness_config *ret_config)
         return said;
 }
 
-static void all_of_it_is_taken(void **state)
+static void all_settings_are_parsed(void **state)
 {
         struct witness_config c;
         char *said = read_as("\xef\xbb\xbf# saved by Notepad\r\n"
@@ -57,7 +57,7 @@ static void all_of_it_is_taken(void **state)
         free(said);
 }
 
-static void each_mistake_has_its_line(void **state)
+static void errors_have_line_numbers(void **state)
 {
         static const struct {
                 const char *text, *said;
@@ -93,8 +93,8 @@ static void each_mistake_has_its_line(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(all_of_it_is_taken),
-                cmocka_unit_test(each_mistake_has_its_line),
+                cmocka_unit_test(all_settings_are_parsed),
+                cmocka_unit_test(errors_have_line_numbers),
         };
 
         return cmocka_run_group_tests_name("witness.conf", tests, NULL, NULL);

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-static void a_slip_is_recognised_and_another_word_is_not(void **state)
+static void only_a_typo_gets_a_suggestion(void **state)
 {
         static const char *const known[] = {"heartbeat", "dead", "warn", "start-wait", "port", "key"};
         static const struct {
@@ -87,7 +87,7 @@ static char *paragraph(const char *text, const char *section, const char *word)
 }
 
 /* Who writes a word that no kind of check knows is told of the nearest of them all. */
-static void all_words_of_a_section_are_found(void **state)
+static void all_settings_of_a_section_are_listed(void **state)
 {
         const char *found[SECTION_SETTINGS_MAX];
         const struct config_setting *w;
@@ -131,7 +131,7 @@ static void range_text(const struct config_setting *w, char *text, size_t size)
         text_copy(text, size, range + strlen("the valid range is "));
 }
 
-static void the_manual_says_what_the_table_says(void **state)
+static void manual_matches_the_settings_table(void **state)
 {
         char *pages[] = {file_text(MANUAL),
                          file_text(MANUAL_CHECKS),
@@ -243,7 +243,7 @@ static void knows_no_other_words(const char *manual)
         free(page);
 }
 
-static void the_manual_knows_no_other_words(void **state)
+static void manual_has_no_unknown_settings(void **state)
 {
         knows_no_other_words(MANUAL);
         knows_no_other_words(MANUAL_CHECKS);
@@ -275,11 +275,11 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(truncation_never_lengthens_an_error),
-                cmocka_unit_test(a_slip_is_recognised_and_another_word_is_not),
-                cmocka_unit_test(all_words_of_a_section_are_found),
-                cmocka_unit_test(the_manual_says_what_the_table_says),
+                cmocka_unit_test(only_a_typo_gets_a_suggestion),
+                cmocka_unit_test(all_settings_of_a_section_are_listed),
+                cmocka_unit_test(manual_matches_the_settings_table),
                 cmocka_unit_test(stated_cluster_defaults_change_nothing),
-                cmocka_unit_test(the_manual_knows_no_other_words),
+                cmocka_unit_test(manual_has_no_unknown_settings),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -61,7 +61,7 @@ static void a_path_that_does_not_fit_is_refused(void **state)
 }
 
 /* A database server stands beside what a release kills, however deep. */
-static void who_lives_on_is_told_by_its_cgroup(void **state)
+static void surviving_process_is_identified_by_cgroup(void **state)
 {
         char run_dir[64], path[512], data[600], group[640], procs[700];
         bool leftovers;
@@ -99,7 +99,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_own_cgroup_is_found),
                 cmocka_unit_test(a_path_that_does_not_fit_is_refused),
-                cmocka_unit_test(who_lives_on_is_told_by_its_cgroup),
+                cmocka_unit_test(surviving_process_is_identified_by_cgroup),
         };
 
         return cmocka_run_group_tests_name("cgroup", tests, NULL, NULL);

@@ -38,7 +38,7 @@ static const struct {
         {SHARED_ENTRY_RELEASING, FREE, true, SHARED_ENTRY_FREE},
 };
 
-static void a_group_changes_only_as_the_table_says(void **state)
+static void group_makes_only_valid_transitions(void **state)
 {
         for (size_t i = 0; i < sizeof(transitions) / sizeof(transitions[0]); i++) {
                 int fd;
@@ -62,7 +62,7 @@ static void a_group_changes_only_as_the_table_says(void **state)
         }
 }
 
-static void an_address_changes_only_as_the_table_says(void **state)
+static void address_makes_only_valid_transitions(void **state)
 {
         for (size_t i = 0; i < sizeof(transitions) / sizeof(transitions[0]); i++) {
                 int fd;
@@ -144,7 +144,7 @@ static void a_hold_wakes_the_supervisor(void **state)
         close(fd);
 }
 
-static void a_full_ledger_refuses(void **state)
+static void full_shared_state_refuses_entries(void **state)
 {
         int fd;
         struct shared_state *l = fresh(&fd);
@@ -193,7 +193,7 @@ static void locks_make_room_before_groups_do(void **state)
         close(fd);
 }
 
-static void two_processes_see_one_ledger(void **state)
+static void two_processes_share_one_state(void **state)
 {
         int fd;
         struct shared_state *l = fresh(&fd), *other;
@@ -274,7 +274,7 @@ static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
 }
 
 /* The supervisor of before stays while its core is replaced by that of a later release. */
-static void one_of_an_earlier_layout_goes_on(void **state)
+static void earlier_layout_is_adopted(void **state)
 {
         for (uint32_t version = 1; version < SHARED_STATE_VERSION; version++) {
                 int fd;
@@ -328,15 +328,15 @@ static void a_renewal_moves_the_supervisors_timer(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_group_changes_only_as_the_table_says),
-                cmocka_unit_test(an_address_changes_only_as_the_table_says),
+                cmocka_unit_test(group_makes_only_valid_transitions),
+                cmocka_unit_test(address_makes_only_valid_transitions),
                 cmocka_unit_test(a_released_epoch_is_never_held_again),
                 cmocka_unit_test(a_release_counts_as_sealed_before_the_seal_is_written),
                 cmocka_unit_test(a_hold_wakes_the_supervisor),
-                cmocka_unit_test(a_full_ledger_refuses),
+                cmocka_unit_test(full_shared_state_refuses_entries),
                 cmocka_unit_test(locks_make_room_before_groups_do),
-                cmocka_unit_test(two_processes_see_one_ledger),
-                cmocka_unit_test(one_of_an_earlier_layout_goes_on),
+                cmocka_unit_test(two_processes_share_one_state),
+                cmocka_unit_test(earlier_layout_is_adopted),
                 cmocka_unit_test(version_8_has_its_flags_at_the_recorded_offsets),
                 cmocka_unit_test(a_frozen_group_resumes_only_in_its_epoch),
                 cmocka_unit_test(only_a_frozen_group_is_reassigned),

@@ -34,7 +34,7 @@ static struct run parse(const char *const *args)
         return r;
 }
 
-static void every_option_is_taken_and_handed_on(void **state)
+static void options_are_parsed_and_forwarded(void **state)
 {
         const char *const args[] = {"-c", "/a/b",           "-n", "beta", "-f", "--run-dir",
                                     "/r", "--state-dir=/s", NULL};
@@ -53,7 +53,7 @@ static void every_option_is_taken_and_handed_on(void **state)
         assert_memory_equal(&again.options, &r.options, sizeof(r.options));
 }
 
-static void the_defaults_are_the_hosts_name_and_the_usual_places(void **state)
+static void defaults_are_the_host_name_and_standard_paths(void **state)
 {
         const char *const args[] = {NULL};
         char host[256] = "";
@@ -82,7 +82,7 @@ static void a_relative_path_becomes_absolute(void **state)
         assert_string_equal(r.options.config, expected);
 }
 
-static void wrong_command_lines_are_refused_with_the_culprit(void **state)
+static void invalid_argument_is_named(void **state)
 {
         static const struct {
                 const char *args[4];
@@ -121,10 +121,10 @@ static void help_and_version_are_answered(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(every_option_is_taken_and_handed_on),
-                cmocka_unit_test(the_defaults_are_the_hosts_name_and_the_usual_places),
+                cmocka_unit_test(options_are_parsed_and_forwarded),
+                cmocka_unit_test(defaults_are_the_host_name_and_standard_paths),
                 cmocka_unit_test(a_relative_path_becomes_absolute),
-                cmocka_unit_test(wrong_command_lines_are_refused_with_the_culprit),
+                cmocka_unit_test(invalid_argument_is_named),
                 cmocka_unit_test(help_and_version_are_answered),
         };
 

@@ -65,7 +65,7 @@ static void without_a_boot_count_there_is_no_state_and_none_is_made(void **state
         assert_int_equal(access(file(PATH_BOOT_COUNT), F_OK), -1);
 }
 
-static void a_damaged_boot_count_is_refused_and_left_alone(void **state)
+static void damaged_boot_count_is_refused_and_kept(void **state)
 {
         static const char *const bad[] = {"",       "\n",
                                           "12",     "-1\n",
@@ -106,7 +106,7 @@ static struct persistent_state sample(void)
         return s;
 }
 
-static void what_is_saved_is_loaded(void **state)
+static void saved_state_is_loaded(void **state)
 {
         struct persistent_state s = sample(), back;
         char text[STATE_ERROR_SIZE];
@@ -128,7 +128,7 @@ static void what_is_saved_is_loaded(void **state)
         assert_int_equal(st.st_mode & 0777, 0600);
 }
 
-static void no_file_is_told_from_a_damaged_one(void **state)
+static void missing_and_damaged_files_are_distinguished(void **state)
 {
         struct persistent_state s;
         char text[STATE_ERROR_SIZE];
@@ -137,7 +137,7 @@ static void no_file_is_told_from_a_damaged_one(void **state)
         assert_non_null(strstr(text, "/cluster: No such file"));
 }
 
-static void a_state_cut_short_anywhere_is_refused(void **state)
+static void truncated_state_is_refused(void **state)
 {
         static uint8_t bytes[FILE_BYTES];
         struct persistent_state s = sample(), back = {.term = 5};
@@ -218,7 +218,7 @@ static void init_makes_a_voter_once(void **state)
         assert_int_equal(again, now + 1000002); /* above the old one, though the clock is behind */
 }
 
-static void init_leaves_alone_what_a_havend_goes_by(void **state)
+static void init_keeps_the_state_of_a_running_havend(void **state)
 {
         char text[STATE_ERROR_SIZE] = "";
 
@@ -233,7 +233,7 @@ static void init_leaves_alone_what_a_havend_goes_by(void **state)
 }
 
 /* Epochs begin anew: a database that has led would wait for one above its last. */
-static void init_deletes_what_databases_remember(void **state)
+static void init_deletes_database_states(void **state)
 {
         char data[sizeof(dir) + 8], copy[sizeof(data) + 16], memory[sizeof(copy) + 16],
                 log[sizeof(copy) + 16], text[STATE_ERROR_SIZE] = "";
@@ -255,7 +255,7 @@ static void init_deletes_what_databases_remember(void **state)
 }
 
 /* Fields are tag u8, length u16, content; the hash at the end covers all. */
-static void fields_of_a_later_release_are_passed_over_unless_required(void **state)
+static void unknown_fields_are_skipped_unless_required(void **state)
 {
         static uint8_t bytes[FILE_BYTES];
         struct persistent_state s = sample(), back;
@@ -295,16 +295,16 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 WITH_DIR(the_boot_count_goes_up_by_one),
                 WITH_DIR(without_a_boot_count_there_is_no_state_and_none_is_made),
-                WITH_DIR(a_damaged_boot_count_is_refused_and_left_alone),
-                WITH_DIR(what_is_saved_is_loaded),
-                WITH_DIR(no_file_is_told_from_a_damaged_one),
-                WITH_DIR(a_state_cut_short_anywhere_is_refused),
+                WITH_DIR(damaged_boot_count_is_refused_and_kept),
+                WITH_DIR(saved_state_is_loaded),
+                WITH_DIR(missing_and_damaged_files_are_distinguished),
+                WITH_DIR(truncated_state_is_refused),
                 WITH_DIR(a_state_with_any_bit_flipped_is_refused),
                 WITH_DIR(a_longer_state_and_a_newer_version_are_refused_by_name),
                 WITH_DIR(init_makes_a_voter_once),
-                WITH_DIR(init_leaves_alone_what_a_havend_goes_by),
-                WITH_DIR(init_deletes_what_databases_remember),
-                WITH_DIR(fields_of_a_later_release_are_passed_over_unless_required),
+                WITH_DIR(init_keeps_the_state_of_a_running_havend),
+                WITH_DIR(init_deletes_database_states),
+                WITH_DIR(unknown_fields_are_skipped_unless_required),
                 cmocka_unit_test(init_names_the_directory_that_it_cannot_make),
         };
 

@@ -184,7 +184,7 @@ static bool address_there(const char *text)
         return there;
 }
 
-static void a_killed_core_is_followed_by_another_with_the_same_ledger(void **state)
+static void killed_core_restarts_with_the_same_shared_state(void **state)
 {
         script("1 lease 60000\n1 group web 1\n2 group web 1\n2 group web 2\n3 group web 1\n* serve\n");
         havend = start(true, "log");
@@ -232,7 +232,7 @@ static void the_boot_count_reaches_the_core(void **state)
         assert_int_equal(ended(havend), 0);
 }
 
-static void a_hangup_is_passed_on(void **state)
+static void sighup_is_forwarded(void **state)
 {
         script("* serve\n");
         havend = start(true, "log");
@@ -248,7 +248,7 @@ static void a_hangup_is_passed_on(void **state)
         assert_int_equal(ended(havend), 0);
 }
 
-static void a_wrong_configuration_ends_havend_without_another_try(void **state)
+static void invalid_configuration_is_not_retried(void **state)
 {
         script("1 exit 2\n");
         havend = start(true, "log");
@@ -275,7 +275,7 @@ static void a_core_that_dies_before_it_is_ready_fails_the_start(void **state)
         expect_nothing_more();
 }
 
-static void in_the_background_it_returns_when_the_core_is_ready(void **state)
+static void background_start_returns_when_the_core_is_ready(void **state)
 {
         char text[64] = "";
 
@@ -308,7 +308,7 @@ static void a_second_havend_is_refused(void **state)
 }
 
 /* What no root is needed for: processes, the group's entry, the core. */
-static void at_lease_end_the_supervisor_releases_what_a_frozen_core_holds(void **state)
+static void lease_expiry_releases_the_groups_of_a_hung_core(void **state)
 {
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 lease 200\n1 ready\n1 freeze\n"
                "2 lease 60000\n2 group web 1\n2 group web 2\n2 serve\n");
@@ -329,7 +329,7 @@ static void at_lease_end_the_supervisor_releases_what_a_frozen_core_holds(void *
 }
 
 /* It began to let go in time, and then stood still: nobody else would go on with it. */
-static void a_release_that_a_frozen_core_has_begun_is_ended_by_the_supervisor(void **state)
+static void supervisor_completes_the_release_of_a_hung_core(void **state)
 {
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 release web\n1 lease 200\n1 ready\n1 turn\n1 freeze\n2 serve\n");
         havend = start(true, "log");
@@ -346,7 +346,7 @@ static void a_release_that_a_frozen_core_has_begun_is_ended_by_the_supervisor(vo
         assert_int_equal(ended(havend), 0);
 }
 
-static void a_release_that_takes_its_time_is_let_be(void **state)
+static void slow_release_is_not_interrupted(void **state)
 {
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 release web\n1 lease 200\n1 serve\n");
         havend = start(true, "log");
@@ -364,7 +364,7 @@ static void a_release_that_takes_its_time_is_let_be(void **state)
         assert_int_equal(kill(daemon, 0), -1); /* the core said that it had left; it had forgotten this */
 }
 
-static void a_release_that_a_dead_core_has_begun_is_gone_on_with_before_the_end(void **state)
+static void release_of_a_dead_core_continues_before_lease_expiry(void **state)
 {
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 release web\n1 dies\n1 serve\n2 serve\n");
         havend = start(true, "log");
@@ -420,7 +420,7 @@ static void nothing_is_released_while_the_lease_is_extended(void **state)
 }
 
 /* The core moves the supervisor's timer on: it must still go off when nobody does any more. */
-static void a_core_that_renewed_and_stands_still_is_released(void **state)
+static void core_that_hangs_after_a_renewal_is_released(void **state)
 {
         script("1 lease 2000\n1 group web 1\n1 renew 2000\n1 serve\n2 serve\n");
         havend = start(true, "log");
@@ -437,7 +437,7 @@ static void a_core_that_renewed_and_stands_still_is_released(void **state)
         assert_int_equal(ended(havend), 0);
 }
 
-static void a_second_term_does_not_wait_for_a_core_that_will_not_leave(void **state)
+static void second_sigterm_does_not_wait_for_the_core(void **state)
 {
         script("1 lease 60000\n1 group web 1\n1 ignore-term\n1 daemon\n1 ready\n1 freeze\n");
         havend = start(true, "log");
@@ -456,7 +456,7 @@ static void a_second_term_does_not_wait_for_a_core_that_will_not_leave(void **st
         assert_true(logged("log", "a second stop request was received"));
 }
 
-static void a_core_that_outlived_its_supervisor_is_ended_by_the_next(void **state)
+static void orphaned_core_is_killed_by_the_next_supervisor(void **state)
 {
         script("1 ignore-term\n1 ready\n1 freeze\n");
         havend = start(true, "log");
@@ -478,7 +478,7 @@ static void a_core_that_outlived_its_supervisor_is_ended_by_the_next(void **stat
 }
 
 /* The first death starts another at once; a core that keeps dying is given more and more time. */
-static void a_core_that_keeps_dying_is_started_less_often(void **state)
+static void crashing_core_restarts_with_backoff(void **state)
 {
         script("1 serve\n* exit 9\n");
         havend = start(true, "log");
@@ -505,23 +505,23 @@ static void a_core_that_keeps_dying_is_started_less_often(void **state)
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
-                TEST(a_killed_core_is_followed_by_another_with_the_same_ledger),
+                TEST(killed_core_restarts_with_the_same_shared_state),
                 TEST(the_boot_count_reaches_the_core),
-                TEST(a_hangup_is_passed_on),
-                TEST(a_wrong_configuration_ends_havend_without_another_try),
+                TEST(sighup_is_forwarded),
+                TEST(invalid_configuration_is_not_retried),
                 TEST(a_core_that_dies_before_it_is_ready_fails_the_start),
-                TEST(in_the_background_it_returns_when_the_core_is_ready),
+                TEST(background_start_returns_when_the_core_is_ready),
                 TEST(a_second_havend_is_refused),
-                TEST(at_lease_end_the_supervisor_releases_what_a_frozen_core_holds),
-                TEST(a_release_that_a_frozen_core_has_begun_is_ended_by_the_supervisor),
-                TEST(a_release_that_takes_its_time_is_let_be),
-                TEST(a_release_that_a_dead_core_has_begun_is_gone_on_with_before_the_end),
+                TEST(lease_expiry_releases_the_groups_of_a_hung_core),
+                TEST(supervisor_completes_the_release_of_a_hung_core),
+                TEST(slow_release_is_not_interrupted),
+                TEST(release_of_a_dead_core_continues_before_lease_expiry),
                 TEST(at_lease_end_the_supervisor_removes_the_addresses),
                 TEST(nothing_is_released_while_the_lease_is_extended),
-                TEST(a_core_that_renewed_and_stands_still_is_released),
-                TEST(a_second_term_does_not_wait_for_a_core_that_will_not_leave),
-                TEST(a_core_that_outlived_its_supervisor_is_ended_by_the_next),
-                TEST(a_core_that_keeps_dying_is_started_less_often),
+                TEST(core_that_hangs_after_a_renewal_is_released),
+                TEST(second_sigterm_does_not_wait_for_the_core),
+                TEST(orphaned_core_is_killed_by_the_next_supervisor),
+                TEST(crashing_core_restarts_with_backoff),
         };
 
         if (argc != 3)

@@ -170,7 +170,7 @@ static void test_a_probe_is_not_late_within_its_usual_time(void **state)
         report_check(&c, 0, "readiness-unknown", true);
 }
 
-static void test_the_place_says_how_the_node_relates_to_the_object(void **state)
+static void test_subject_relates_the_node_to_the_object(void **state)
 {
         struct problem fence = {.code = "fence-device-failed", .object = "fence ipmi", .node = "beta"};
         struct problem query = {.code = "readiness-unknown", .object = "fence ipmi", .node = "alpha"};
@@ -243,7 +243,7 @@ int main(void)
                 cmocka_unit_test(test_accept_selects_by_code_and_object),
                 cmocka_unit_test_setup_teardown(test_accept_hides_only_warnings, set_up, tear_down),
                 cmocka_unit_test(test_consequences_are_linked_to_their_root_cause),
-                cmocka_unit_test(test_the_place_says_how_the_node_relates_to_the_object),
+                cmocka_unit_test(test_subject_relates_the_node_to_the_object),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

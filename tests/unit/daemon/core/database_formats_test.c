@@ -206,7 +206,7 @@ static void test_the_call_is_read_and_the_answers_are_written(void **state)
         receive_and_answer(GOLDEN "/database-answer-1-refusal.hex");
 }
 
-static void test_the_request_for_the_administration_port(void **state)
+static void test_admin_request_matches_its_sample(void **state)
 {
         uint8_t sample[SAMPLE_MAX], written[SAMPLE_MAX];
         size_t n = read_sample(GOLDEN "/admin-request-1.hex", sample);
@@ -219,7 +219,7 @@ static void test_the_request_for_the_administration_port(void **state)
         assert_memory_equal(written, sample, n);
 }
 
-static void test_the_names_of_the_operations(void **state)
+static void test_operation_names_are_stable(void **state)
 {
         assert_int_equal(data_operation_from_name("status"), DATA_OP_STATUS);
         assert_int_equal(data_operation_from_name("resume"), DATA_OP_RESUME);
@@ -232,10 +232,10 @@ static void test_the_names_of_the_operations(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_the_request_for_the_administration_port),
+                cmocka_unit_test(test_admin_request_matches_its_sample),
                 cmocka_unit_test(test_the_call_is_written_and_the_answers_are_read),
                 cmocka_unit_test(test_the_call_is_read_and_the_answers_are_written),
-                cmocka_unit_test(test_the_names_of_the_operations)};
+                cmocka_unit_test(test_operation_names_are_stable)};
 
         return cmocka_run_group_tests(tests, start, stop);
 }

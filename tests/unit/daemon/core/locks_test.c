@@ -138,7 +138,7 @@ static int take(uint8_t lock)
 
 /* --- what is to hold --- */
 
-static void what_is_let_go_of_meanwhile_is_told_once_and_by_its_name(void **state)
+static void concurrent_release_is_reported_once_by_name(void **state)
 {
         int a = take(A), b = take(B);
 
@@ -156,7 +156,7 @@ static void what_is_let_go_of_meanwhile_is_told_once_and_by_its_name(void **stat
         close(b);
 }
 
-static void who_says_what_it_may_not_gives_back_what_it_has(void **state)
+static void protocol_violation_releases_the_lock(void **state)
 {
         int a = take(A);
         char answer[256];
@@ -174,10 +174,9 @@ static void who_says_what_it_may_not_gives_back_what_it_has(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_setup_teardown(what_is_let_go_of_meanwhile_is_told_once_and_by_its_name,
-                                                open_core, close_core),
-                cmocka_unit_test_setup_teardown(who_says_what_it_may_not_gives_back_what_it_has, open_core,
+                cmocka_unit_test_setup_teardown(concurrent_release_is_reported_once_by_name, open_core,
                                                 close_core),
+                cmocka_unit_test_setup_teardown(protocol_violation_releases_the_lock, open_core, close_core),
         };
 
         return cmocka_run_group_tests_name("locks", tests, NULL, NULL);

@@ -30,7 +30,7 @@ static void expect(enum webhook_style style, const char *text)
 }
 
 /* And a text calls nobody, ends no block and makes no link. */
-static void each_gets_what_it_reads(void **state)
+static void each_service_gets_its_format(void **state)
 {
 #define SEEN "\\nreported by alpha, 2023-11-14T22:13:20Z"
 #define HEAD "[shop] down: web:http@10.1.0.1"
@@ -78,7 +78,7 @@ static size_t length(enum webhook_style style, const struct notification *n)
 }
 
 /* As many as go into one message fit the limits of the service, however long they are. */
-static void nothing_is_too_long(void **state)
+static void messages_fit_the_length_limits(void **state)
 {
         static struct notification n[DELIVERY_BATCH_MAX];
 
@@ -98,8 +98,8 @@ static void nothing_is_too_long(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(each_gets_what_it_reads),
-                cmocka_unit_test(nothing_is_too_long),
+                cmocka_unit_test(each_service_gets_its_format),
+                cmocka_unit_test(messages_fit_the_length_limits),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -142,7 +142,7 @@ static void hold_back(void)
         alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
 }
 
-static void the_command_is_told_by_environment_and_by_input(void **state)
+static void command_gets_environment_and_input(void **state)
 {
         begin("alert exec { on = {down, up}  command = \"/bin/sh -c '{ env | grep ^HAVEN_ | grep -v -e TIME "
               "-e "
@@ -161,7 +161,7 @@ static void the_command_is_told_by_environment_and_by_input(void **state)
         end();
 }
 
-static void one_after_the_other_in_order(void **state)
+static void alerts_are_delivered_in_order(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'test ! -e busy && touch busy && echo $HAVEN_SUBJECT "
               ">>told; "
@@ -181,7 +181,7 @@ static bool is_troubled(size_t n)
         return trouble[0] != '\0';
 }
 
-static void a_program_that_is_missing_is_named(void **state)
+static void missing_program_is_reported(void **state)
 {
         begin("alert exec { command = /nowhere/page-me }");
         alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
@@ -190,7 +190,7 @@ static void a_program_that_is_missing_is_named(void **state)
         end();
 }
 
-static void what_cannot_be_told_is_kept_and_tried_again(void **state)
+static void failed_delivery_is_retried(void **state)
 {
         struct alert_queue_status v;
 
@@ -218,7 +218,7 @@ static void what_cannot_be_told_is_kept_and_tried_again(void **state)
         end();
 }
 
-static void one_that_fails_does_not_keep_the_others(void **state)
+static void failing_destination_does_not_block_others(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $HAVEN_SUBJECT != "
               "bad'\" }");
@@ -231,7 +231,7 @@ static void one_that_fails_does_not_keep_the_others(void **state)
         end();
 }
 
-static void what_hangs_is_killed(void **state)
+static void hung_command_is_killed(void **state)
 {
         begin("alert exec { timeout = 100ms  command = \"/bin/sh -c 'echo try >>told; sleep 1000 & wait'\" "
               "}");
@@ -241,7 +241,7 @@ static void what_hangs_is_killed(void **state)
         end();
 }
 
-static void only_what_an_alert_is_for(void **state)
+static void alert_gets_only_matching_notifications(void **state)
 {
         begin("alert exec { name = web  for = web  on = {moved, down}  command = \"/bin/sh -c 'echo web "
               "$HAVEN_SUBJECT >>told'\" }\n"
@@ -254,7 +254,7 @@ static void only_what_an_alert_is_for(void **state)
         end();
 }
 
-static void the_same_thing_is_told_once(void **state)
+static void duplicate_is_delivered_once(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
         alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
@@ -267,7 +267,7 @@ static void the_same_thing_is_told_once(void **state)
         end();
 }
 
-static void more_than_is_wanted_waits(void **state)
+static void rate_limit_delays_messages(void **state)
 {
         struct alert_queue_status v;
 
@@ -283,7 +283,7 @@ static void more_than_is_wanted_waits(void **state)
         end();
 }
 
-static void what_went_is_counted_however_much_it_was(void **state)
+static void all_deliveries_are_counted(void **state)
 {
         struct delivery_history s = {0}, read;
         uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
@@ -311,7 +311,7 @@ static void what_went_is_counted_however_much_it_was(void **state)
         assert_int_equal(delivery_history_wait_time(&s, 1, hour, now).us, 0);
 }
 
-static void the_oldest_is_dropped_when_too_many_wait_and_that_is_said(void **state)
+static void full_queue_drops_the_oldest_and_reports_it(void **state)
 {
         struct alert_queue_status v;
         char name[32];
@@ -348,7 +348,7 @@ static void talk(struct alert_state *a, struct alert_state *b)
         }
 }
 
-static void who_leads_tells_what_others_saw_and_nobody_tells_it_again(void **state)
+static void leader_delivers_for_other_nodes_once(void **state)
 {
         struct alert_state *other = alert_state_new(1, 11);
 
@@ -371,7 +371,7 @@ static void who_leads_tells_what_others_saw_and_nobody_tells_it_again(void **sta
         end();
 }
 
-static void a_limit_is_counted_on_by_whoever_tells_next(void **state)
+static void rate_limit_survives_a_change_of_sender(void **state)
 {
         struct alert_state *other = alert_state_new(1, 11);
         struct alert_queue_status v;
@@ -397,7 +397,7 @@ static void a_limit_is_counted_on_by_whoever_tells_next(void **state)
         end();
 }
 
-static void alone_a_node_tells_what_no_other_has(void **state)
+static void isolated_node_delivers_its_unshared_alerts(void **state)
 {
         struct alert_state *other = alert_state_new(1, 11);
 
@@ -448,7 +448,7 @@ static size_t message_of(size_t line, char id[static 32])
         return n;
 }
 
-static void what_comes_together_is_one_message_and_stays_that_message(void **state)
+static void gathered_notifications_stay_one_message(void **state)
 {
         char first[32], again[32];
         struct alert_queue_status v;
@@ -481,7 +481,7 @@ static void what_comes_together_is_one_message_and_stays_that_message(void **sta
 }
 
 /* A cut within a letter, a letter of another encoding and a line end: each costs itself at most. */
-static void a_text_with_wrong_letters_costs_no_mail(void **state)
+static void invalid_utf8_does_not_lose_a_mail(void **state)
 {
         char text[NOTIFICATION_TEXT_SIZE + 40] = "x";
 
@@ -517,7 +517,7 @@ static size_t count_of(const char *text, const char *what)
 
 /* A content filter, a webhook that does not like one text: the others are told, and that one in bare words.
  */
-static void one_that_is_refused_for_good_silences_nothing(void **state)
+static void permanent_rejection_does_not_block_the_queue(void **state)
 {
         static const char *const names[] = {"one", "two", "bad", "four", "five"};
 
@@ -556,7 +556,7 @@ static void one_that_is_refused_for_good_silences_nothing(void **state)
         end();
 }
 
-static void an_address_that_was_not_reached_is_tried_alone(void **state)
+static void only_the_failed_recipient_is_retried(void **state)
 {
         struct alert_queue_status v;
 
@@ -583,7 +583,7 @@ static void an_address_that_was_not_reached_is_tried_alone(void **state)
 
 /* The start of a large cluster is news; a node that dies then is told at once, and the status says what
  * waits. */
-static void news_leave_room_for_failures(void **state)
+static void notices_leave_room_for_failures(void **state)
 {
         struct alert_queue_status v;
 
@@ -652,25 +652,25 @@ static int remove_directory(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(the_command_is_told_by_environment_and_by_input),
-                cmocka_unit_test(one_after_the_other_in_order),
-                cmocka_unit_test(a_program_that_is_missing_is_named),
-                cmocka_unit_test(what_cannot_be_told_is_kept_and_tried_again),
-                cmocka_unit_test(one_that_fails_does_not_keep_the_others),
-                cmocka_unit_test(what_hangs_is_killed),
-                cmocka_unit_test(only_what_an_alert_is_for),
-                cmocka_unit_test(the_same_thing_is_told_once),
-                cmocka_unit_test(more_than_is_wanted_waits),
-                cmocka_unit_test(what_went_is_counted_however_much_it_was),
-                cmocka_unit_test(a_limit_is_counted_on_by_whoever_tells_next),
-                cmocka_unit_test(the_oldest_is_dropped_when_too_many_wait_and_that_is_said),
-                cmocka_unit_test(who_leads_tells_what_others_saw_and_nobody_tells_it_again),
-                cmocka_unit_test(alone_a_node_tells_what_no_other_has),
-                cmocka_unit_test(what_comes_together_is_one_message_and_stays_that_message),
-                cmocka_unit_test(a_text_with_wrong_letters_costs_no_mail),
-                cmocka_unit_test(one_that_is_refused_for_good_silences_nothing),
-                cmocka_unit_test(an_address_that_was_not_reached_is_tried_alone),
-                cmocka_unit_test(news_leave_room_for_failures),
+                cmocka_unit_test(command_gets_environment_and_input),
+                cmocka_unit_test(alerts_are_delivered_in_order),
+                cmocka_unit_test(missing_program_is_reported),
+                cmocka_unit_test(failed_delivery_is_retried),
+                cmocka_unit_test(failing_destination_does_not_block_others),
+                cmocka_unit_test(hung_command_is_killed),
+                cmocka_unit_test(alert_gets_only_matching_notifications),
+                cmocka_unit_test(duplicate_is_delivered_once),
+                cmocka_unit_test(rate_limit_delays_messages),
+                cmocka_unit_test(all_deliveries_are_counted),
+                cmocka_unit_test(rate_limit_survives_a_change_of_sender),
+                cmocka_unit_test(full_queue_drops_the_oldest_and_reports_it),
+                cmocka_unit_test(leader_delivers_for_other_nodes_once),
+                cmocka_unit_test(isolated_node_delivers_its_unshared_alerts),
+                cmocka_unit_test(gathered_notifications_stay_one_message),
+                cmocka_unit_test(invalid_utf8_does_not_lose_a_mail),
+                cmocka_unit_test(permanent_rejection_does_not_block_the_queue),
+                cmocka_unit_test(only_the_failed_recipient_is_retried),
+                cmocka_unit_test(notices_leave_room_for_failures),
                 cmocka_unit_test(a_mon_script_is_called_as_mon_calls_it),
         };
 

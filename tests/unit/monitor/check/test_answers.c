@@ -16,7 +16,7 @@
 #define VIA    "Via: SIP/2.0/UDP 10.0.0.1:5060;branch=" BRANCH ";rport=5060\r\n"
 #define CSEQ   "CSeq: 1 OPTIONS\r\n"
 
-static void test_what_a_sip_server_answers(void **state)
+static void test_sip_responses_are_parsed(void **state)
 {
         static const struct {
                 const char *text;
@@ -65,7 +65,7 @@ static void test_what_a_sip_server_answers(void **state)
         }
 }
 
-static void test_a_sip_answer_ends_with_its_body(void **state)
+static void test_sip_response_ends_with_its_body(void **state)
 {
         static const char text[] =
                 "SIP/2.0 200 Everything is well\r\n" VIA CSEQ "Content-Length: 4\r\n\r\nbody";
@@ -76,7 +76,7 @@ static void test_a_sip_answer_ends_with_its_body(void **state)
         assert_string_equal(a.phrase, "Everything is well");
 }
 
-static void test_a_sip_head_without_end_is_none(void **state)
+static void test_endless_sip_header_is_rejected(void **state)
 {
         static char text[SIP_HEADERS_MAX];
         struct sip_response a;
@@ -108,7 +108,7 @@ static struct radius_request asked(const char *password)
         return r;
 }
 
-static void test_a_radius_question_is_that_of_the_rfc(void **state)
+static void test_radius_request_matches_the_rfc(void **state)
 {
         static const uint8_t hidden[] = {0x02, 18,   0x0d, 0xbe, 0x70, 0x8d, 0x93, 0xd4, 0x13,
                                          0xce, 0x31, 0x96, 0xe4, 0x3f, 0x78, 0x2a, 0x0a, 0xee};
@@ -123,7 +123,7 @@ static void test_a_radius_question_is_that_of_the_rfc(void **state)
         assert_memory_equal(r.bytes + 44, hidden, sizeof(hidden));
 }
 
-static void test_a_password_of_any_length_is_hidden_in_sixteens(void **state)
+static void test_radius_password_is_padded_to_16_bytes(void **state)
 {
         char text[128];
 
@@ -135,7 +135,7 @@ static void test_a_password_of_any_length_is_hidden_in_sixteens(void **state)
         }
 }
 
-static void test_what_a_radius_server_answers(void **state)
+static void test_radius_responses_are_parsed(void **state)
 {
         struct radius_request r = asked("arctangent");
         uint8_t other[sizeof(granted) + 9];
@@ -159,7 +159,7 @@ static void test_what_a_radius_server_answers(void **state)
                          RADIUS_BAD_SIGNATURE);
 }
 
-static void test_patterns_know_letters_and_lines(void **state)
+static void test_patterns_match_utf8_and_lines(void **state)
 {
         static const struct {
                 const char *pattern, *text;
@@ -187,7 +187,7 @@ static void test_patterns_know_letters_and_lines(void **state)
         pattern_clear_cache();
 }
 
-static void test_what_is_said_keeps_its_letters(void **state)
+static void test_message_preserves_utf8(void **state)
 {
         const char *text = "Behälter 97 % – Störung";
         struct probe_result e = {0};
@@ -203,14 +203,14 @@ static void test_what_is_said_keeps_its_letters(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_patterns_know_letters_and_lines),
-                cmocka_unit_test(test_what_is_said_keeps_its_letters),
-                cmocka_unit_test(test_what_a_sip_server_answers),
-                cmocka_unit_test(test_a_sip_answer_ends_with_its_body),
-                cmocka_unit_test(test_a_sip_head_without_end_is_none),
-                cmocka_unit_test(test_a_radius_question_is_that_of_the_rfc),
-                cmocka_unit_test(test_a_password_of_any_length_is_hidden_in_sixteens),
-                cmocka_unit_test(test_what_a_radius_server_answers),
+                cmocka_unit_test(test_patterns_match_utf8_and_lines),
+                cmocka_unit_test(test_message_preserves_utf8),
+                cmocka_unit_test(test_sip_responses_are_parsed),
+                cmocka_unit_test(test_sip_response_ends_with_its_body),
+                cmocka_unit_test(test_endless_sip_header_is_rejected),
+                cmocka_unit_test(test_radius_request_matches_the_rfc),
+                cmocka_unit_test(test_radius_password_is_padded_to_16_bytes),
+                cmocka_unit_test(test_radius_responses_are_parsed),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -140,7 +140,7 @@ static void start(uint32_t id, const struct config_check *check)
 
 /* ---- tests ---- */
 
-static void test_tcp_is_up_where_someone_listens_and_down_where_not(void **state)
+static void test_tcp_check_is_up_only_with_a_listener(void **state)
 {
         struct config_check up = tcp_check(hostile_port("silent")), down = tcp_check(hostile_port("gone"));
 
@@ -152,7 +152,7 @@ static void test_tcp_is_up_where_someone_listens_and_down_where_not(void **state
         assert_true(stage.last[1].changed);
 }
 
-static void test_a_web_server_dies_freezes_and_returns(void **state)
+static void test_http_check_detects_exit_hang_and_recovery(void **state)
 {
         struct config_check good, other, mismatch, tcp;
 
@@ -228,7 +228,7 @@ static bool no_process(const struct stage *s, int pid)
         return kill(pid, 0) == -1 && errno == ESRCH;
 }
 
-static void test_the_process_lives_as_long_as_there_are_checks(void **state)
+static void test_checker_runs_only_while_checks_exist(void **state)
 {
         struct config_check c = tcp_check(hostile_port("silent"));
         int pid;
@@ -245,7 +245,7 @@ static void test_the_process_lives_as_long_as_there_are_checks(void **state)
         stage_until_state(&stage, 1, CHECK_STATE_UP);
 }
 
-static void test_a_program_that_is_not_there_is_said(void **state)
+static void test_missing_program_is_reported(void **state)
 {
         struct config_check c = tcp_check(1);
         struct stage other;
@@ -266,7 +266,7 @@ static void test_a_program_that_is_not_there_is_said(void **state)
         stage_close(&other);
 }
 
-static void test_a_reload_keeps_what_did_not_change(void **state)
+static void test_reload_keeps_unchanged_checks(void **state)
 {
         struct config_check c = tcp_check(hostile_port("silent"));
         struct check_result before, after;
@@ -314,7 +314,7 @@ static int accept_all(int fd)
 }
 
 /* With a day from one look to the next, nothing but `quick` leads anywhere. */
-static void test_what_may_change_is_looked_at_quickly(void **state)
+static void test_pending_change_uses_the_quick_interval(void **state)
 {
         struct config_check up = tcp_check(hostile_port("silent")), down = tcp_check(hostile_port("gone"));
 
@@ -326,7 +326,7 @@ static void test_what_may_change_is_looked_at_quickly(void **state)
         stage_until_state(&stage, 2, CHECK_STATE_DOWN);
 }
 
-static void test_it_speaks_from_the_address_that_is_wanted(void **state)
+static void test_probe_uses_the_source_address(void **state)
 {
         struct sockaddr_in from = {0};
         socklen_t size = sizeof(from);
@@ -347,7 +347,7 @@ static void test_it_speaks_from_the_address_that_is_wanted(void **state)
         close(fd);
 }
 
-static void test_a_check_stopped_while_being_changed_is_stopped_there_too(void **state)
+static void test_check_stopped_during_a_change_stops_in_the_checker(void **state)
 {
         struct config_check c, other = tcp_check(hostile_port("silent"));
         int port, fd = listener(&port);
@@ -385,7 +385,7 @@ static bool has_failed_often(const struct stage *s, int times)
         return s->last[1].failures >= times;
 }
 
-static void test_failures_are_told_one_by_one_to_who_counts_them(void **state)
+static void test_each_failure_is_reported_on_request(void **state)
 {
         struct config_check gone = tcp_check(hostile_port("gone"));
 
@@ -472,7 +472,7 @@ static void test_states_and_their_age_outlive_the_core(void **state)
 }
 
 /* Of what happened since an old verdict nobody knows; and what somebody else has seen since counts more. */
-static void test_a_verdict_that_is_old_or_contradicted_is_not_gone_on_from(void **state)
+static void test_old_or_contradicted_state_is_not_restored(void **state)
 {
         static const struct {
                 char format; /* of "hvk3" */
@@ -520,7 +520,7 @@ static bool file_is_younger(const struct stage *s, int arg)
 }
 
 /* A core that dies after weeks without a change leaves verdicts that are as old as its death. */
-static void test_what_is_saved_stays_young_while_the_core_lives(void **state)
+static void test_saved_state_is_refreshed(void **state)
 {
         struct config_check up = tcp_check(hostile_port("silent")), other = tcp_check(hostile_port("gone"));
         char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT_SIZE];
@@ -565,7 +565,7 @@ static void status_line(int pid, const char *name, char *value, size_t size)
         value[strcspn(value, "\n")] = '\0';
 }
 
-static void test_the_process_has_no_privilege_left(void **state)
+static void test_checker_drops_its_privileges(void **state)
 {
         static const char *const sets[] = {"CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"};
         struct config_check c = tcp_check(hostile_port("silent"));
@@ -627,7 +627,7 @@ static void on_caller(uv_poll_t *poll, int status, int events)
 }
 
 /* What does not change is told of now and then, many checks together: fresh, and nothing else is new. */
-static void test_a_state_that_stays_is_confirmed(void **state)
+static void test_unchanged_state_is_confirmed(void **state)
 {
         struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
         socklen_t size = sizeof(own);
@@ -669,24 +669,24 @@ int main(int argc, char **argv)
 {
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, open_stage, close_stage)
         const struct CMUnitTest tests[] = {
-                STAGED(test_tcp_is_up_where_someone_listens_and_down_where_not),
-                STAGED(test_a_web_server_dies_freezes_and_returns),
+                STAGED(test_tcp_check_is_up_only_with_a_listener),
+                STAGED(test_http_check_detects_exit_hang_and_recovery),
                 STAGED(test_a_dead_checker_means_unknown_never_down),
                 STAGED(test_a_frozen_checker_is_killed_and_replaced),
-                STAGED(test_the_process_lives_as_long_as_there_are_checks),
-                STAGED(test_a_program_that_is_not_there_is_said),
-                STAGED(test_a_reload_keeps_what_did_not_change),
-                STAGED(test_what_may_change_is_looked_at_quickly),
-                STAGED(test_it_speaks_from_the_address_that_is_wanted),
-                STAGED(test_a_check_stopped_while_being_changed_is_stopped_there_too),
+                STAGED(test_checker_runs_only_while_checks_exist),
+                STAGED(test_missing_program_is_reported),
+                STAGED(test_reload_keeps_unchanged_checks),
+                STAGED(test_pending_change_uses_the_quick_interval),
+                STAGED(test_probe_uses_the_source_address),
+                STAGED(test_check_stopped_during_a_change_stops_in_the_checker),
                 STAGED(test_definitions_out_of_range_are_refused),
-                STAGED(test_failures_are_told_one_by_one_to_who_counts_them),
+                STAGED(test_each_failure_is_reported_on_request),
                 STAGED(test_states_and_their_age_outlive_the_core),
-                STAGED(test_a_verdict_that_is_old_or_contradicted_is_not_gone_on_from),
-                STAGED(test_what_is_saved_stays_young_while_the_core_lives),
-                STAGED(test_the_process_has_no_privilege_left),
+                STAGED(test_old_or_contradicted_state_is_not_restored),
+                STAGED(test_saved_state_is_refreshed),
+                STAGED(test_checker_drops_its_privileges),
                 STAGED(test_many_checks_do_not_wait_for_each_other),
-                STAGED(test_a_state_that_stays_is_confirmed),
+                STAGED(test_unchanged_state_is_confirmed),
         };
 
         if (argc != 5)

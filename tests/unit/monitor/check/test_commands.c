@@ -68,7 +68,7 @@ static void look(uint32_t id, const struct config_check *c, enum probe_reason re
         stage_until_reason(&stage, id, reason);
 }
 
-static void test_each_style_has_its_meaning_of_the_exit_status(void **state)
+static void test_exit_status_is_interpreted_by_style(void **state)
 {
         static const struct {
                 enum command_style style;
@@ -136,7 +136,7 @@ static void test_a_monitor_is_called_as_mon_does(void **state)
         stage_until_state(&stage, 1, CHECK_STATE_DOWN);
 }
 
-static void test_a_program_that_is_not_there_is_this_nodes_trouble(void **state)
+static void test_missing_program_is_a_local_error(void **state)
 {
         static char *argv[] = {"/nonexistent/program", NULL};
         struct config_check c = command_check(COMMAND_EXIT, argv);
@@ -152,7 +152,7 @@ static bool is_blind(const struct stage *s, int id)
 }
 
 /* "UNKNOWN" is what check_by_ssh says when the machine is dead: people must hear of it. */
-static void test_a_script_without_its_interpreter_says_so(void **state)
+static void test_missing_interpreter_is_reported(void **state)
 {
         static const char *const cases[][2] = {
                 {"echo OK\n", "such as #!/bin/sh"},
@@ -171,7 +171,7 @@ static void test_a_script_without_its_interpreter_says_so(void **state)
         }
 }
 
-static void test_that_nobody_could_look_is_known_after_as_many_times_as_a_failure(void **state)
+static void test_local_errors_are_counted_like_failures(void **state)
 {
         static char *argv[] = {"/bin/sh", "-c", NULL, NULL};
         char script[160];
@@ -243,7 +243,7 @@ static bool is_another(const struct stage *s, int pid)
 }
 
 /* One that ignores SIGTERM, closes its output, and has a child in its session and one that left it. */
-static void test_a_command_that_will_not_end_is_ended_with_all_it_started(void **state)
+static void test_hung_command_is_killed_with_its_children(void **state)
 {
         static char *argv[] = {"/bin/sh", "-c", NULL, NULL};
         struct config_check c;
@@ -279,7 +279,7 @@ static void make_stubborn(const char *path)
         assert_int_equal(system(command), 0);
 }
 
-static void test_a_command_that_cannot_be_ended_is_waited_for_by_nobody(void **state)
+static void test_unkillable_command_blocks_nothing(void **state)
 {
         static char *stubborn[] = {NULL, NULL, NULL}, *other[] = {"/bin/true", NULL};
         struct config_check c;
@@ -328,7 +328,7 @@ static void test_commands_end_with_the_checker(void **state)
         stage_until(&stage, process_is_gone, pid, "the command ends");
 }
 
-static void test_what_runs_here_is_seen(void **state)
+static void test_local_checks_detect_their_targets(void **state)
 {
         struct config_check c = any_check(CHECK_FILE);
 
@@ -445,15 +445,15 @@ static void test_the_user_of_a_check_can_change_and_its_state_is_saved(void **st
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
-                STAGED(test_each_style_has_its_meaning_of_the_exit_status),
+                STAGED(test_exit_status_is_interpreted_by_style),
                 STAGED(test_a_monitor_is_called_as_mon_does),
-                STAGED(test_a_program_that_is_not_there_is_this_nodes_trouble),
-                STAGED(test_a_script_without_its_interpreter_says_so),
-                STAGED(test_that_nobody_could_look_is_known_after_as_many_times_as_a_failure),
-                STAGED(test_a_command_that_will_not_end_is_ended_with_all_it_started),
-                STAGED(test_a_command_that_cannot_be_ended_is_waited_for_by_nobody),
+                STAGED(test_missing_program_is_a_local_error),
+                STAGED(test_missing_interpreter_is_reported),
+                STAGED(test_local_errors_are_counted_like_failures),
+                STAGED(test_hung_command_is_killed_with_its_children),
+                STAGED(test_unkillable_command_blocks_nothing),
                 STAGED(test_commands_end_with_the_checker),
-                STAGED(test_what_runs_here_is_seen),
+                STAGED(test_local_checks_detect_their_targets),
                 STAGED(test_a_command_runs_as_its_user),
                 STAGED(test_the_user_of_a_check_can_change_and_its_state_is_saved),
         };

@@ -41,7 +41,7 @@ static void start(uint32_t id, const struct config_check *check)
         assert_int_equal(checker_start_check(stage.checker, id, check), 0);
 }
 
-static void test_every_kind_of_misbehaviour_has_its_reason(void **state)
+static void test_each_server_fault_has_its_reason(void **state)
 {
         static const struct {
                 const char *server;
@@ -89,7 +89,7 @@ static void test_every_kind_of_misbehaviour_has_its_reason(void **state)
 }
 
 /* As servers are reported to answer, and clients agree to read. */
-static void test_answers_that_are_odd_and_right_are_good(void **state)
+static void test_unusual_valid_responses_pass(void **state)
 {
         static const struct {
                 const char *path, *expect;
@@ -117,7 +117,7 @@ static void test_answers_that_are_odd_and_right_are_good(void **state)
                 stage_until_reason(&stage, i, REASON_OK);
 }
 
-static void test_mail_servers_are_taken_as_they_are_and_quoted(void **state)
+static void test_mail_responses_are_evaluated_and_quoted(void **state)
 {
         static const struct {
                 enum check_type kind;
@@ -174,7 +174,7 @@ static void test_a_folded_first_header_does_not_crash_the_checker(void **state)
 }
 
 /* What libcurl is for: https, redirects, a user in the url; and it must stand the same servers. */
-static void test_libcurl_judges_alike(void **state)
+static void test_libcurl_gives_the_same_results(void **state)
 {
         static const struct {
                 const char *server, *expect;
@@ -226,7 +226,7 @@ static void test_libcurl_judges_alike(void **state)
         stage_until_reason(&stage, n + 4, REASON_BAD_STATUS);
 }
 
-static void test_a_certificate_has_to_be_good_for_long_enough(void **state)
+static void test_expiring_certificate_fails(void **state)
 {
         struct config_check c[8];
         static const enum probe_reason wanted[] = {REASON_OK,     REASON_CERTIFICATE,      REASON_CERTIFICATE,
@@ -249,7 +249,7 @@ static void test_a_certificate_has_to_be_good_for_long_enough(void **state)
         assert_non_null(strstr(stage.text[0], "(2099-12-31)"));
 }
 
-static void test_a_name_server_is_judged_by_what_it_says(void **state)
+static void test_dns_answers_are_evaluated(void **state)
 {
         static const struct {
                 const char *name;
@@ -292,7 +292,7 @@ static void test_a_name_server_is_judged_by_what_it_says(void **state)
         }
 }
 
-static void test_tcp_says_and_expects(void **state)
+static void test_tcp_check_sends_and_matches(void **state)
 {
         static const struct {
                 const char *server, *send, *expect;
@@ -328,7 +328,7 @@ static void set_mirror_setting(struct config_check *check, const char *name, con
                         assert_int_equal(setting->type->parse(setting, &to, value, why, sizeof(why)), 0);
 }
 
-static void test_a_copy_may_lack_something_for_a_while(void **state)
+static void test_mirror_check_tolerates_limited_lag(void **state)
 {
         static const struct {
                 const char *server;
@@ -365,7 +365,7 @@ static void test_a_copy_may_lack_something_for_a_while(void **state)
 }
 
 /* What a client library makes of a server ends with its own program. */
-static void test_a_database_that_misbehaves_harms_its_own_look_only(void **state)
+static void test_faulty_database_affects_only_its_own_probe(void **state)
 {
         static const struct {
                 enum check_type kind;
@@ -461,7 +461,7 @@ static bool is_called(const struct stage *s, int id)
 }
 
 /* Plugins and daemons run as the same user. */
-static void test_the_password_of_a_database_is_for_nobody_else(void **state)
+static void test_database_password_is_not_exposed(void **state)
 {
         enum check_type kind = config_check_type_is_supported(CHECK_MYSQL) ? CHECK_MYSQL : CHECK_POSTGRESQL;
         struct config_check c;
@@ -525,7 +525,7 @@ static bool is_over(const struct stage *s, int id)
                        NULL;
 }
 
-static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
+static void test_trap_result_lasts_until_the_next_trap(void **state)
 {
         static const char from_mon[] =
                 "pro='0.3807'\nusr='root'\npas='pw\\27'\nspc='0'\nseq='0'\ntyp='trap'\n"
@@ -569,7 +569,7 @@ static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
         assert_int_equal(stage.last[3].reason, REASON_PENDING);
 }
 
-static void test_what_a_trap_said_outlives_the_checker(void **state)
+static void test_trap_result_survives_a_checker_restart(void **state)
 {
         struct config_check known = any_check(CHECK_TRAP), told, old;
 
@@ -619,7 +619,7 @@ static bool may_ping(void)
         return fd >= 0;
 }
 
-static void test_icmp_hears_who_answers_and_whose_packets_get_lost(void **state)
+static void test_icmp_check_detects_replies_and_loss(void **state)
 {
         struct config_check up, several, late, six, gone;
 
@@ -654,20 +654,20 @@ int main(int argc, char **argv)
 {
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, open_stage, close_stage)
         const struct CMUnitTest tests[] = {
-                STAGED(test_every_kind_of_misbehaviour_has_its_reason),
-                STAGED(test_answers_that_are_odd_and_right_are_good),
-                STAGED(test_mail_servers_are_taken_as_they_are_and_quoted),
-                STAGED(test_libcurl_judges_alike),
+                STAGED(test_each_server_fault_has_its_reason),
+                STAGED(test_unusual_valid_responses_pass),
+                STAGED(test_mail_responses_are_evaluated_and_quoted),
+                STAGED(test_libcurl_gives_the_same_results),
                 STAGED(test_a_folded_first_header_does_not_crash_the_checker),
-                STAGED(test_a_certificate_has_to_be_good_for_long_enough),
-                STAGED(test_a_name_server_is_judged_by_what_it_says),
-                STAGED(test_tcp_says_and_expects),
-                STAGED(test_a_copy_may_lack_something_for_a_while),
-                STAGED(test_a_trap_says_how_it_is_until_the_next_one),
-                STAGED(test_what_a_trap_said_outlives_the_checker),
-                STAGED(test_a_database_that_misbehaves_harms_its_own_look_only),
-                STAGED(test_the_password_of_a_database_is_for_nobody_else),
-                STAGED(test_icmp_hears_who_answers_and_whose_packets_get_lost),
+                STAGED(test_expiring_certificate_fails),
+                STAGED(test_dns_answers_are_evaluated),
+                STAGED(test_tcp_check_sends_and_matches),
+                STAGED(test_mirror_check_tolerates_limited_lag),
+                STAGED(test_trap_result_lasts_until_the_next_trap),
+                STAGED(test_trap_result_survives_a_checker_restart),
+                STAGED(test_faulty_database_affects_only_its_own_probe),
+                STAGED(test_database_password_is_not_exposed),
+                STAGED(test_icmp_check_detects_replies_and_loss),
         };
 
         if (argc != 4)

@@ -64,7 +64,7 @@ static void echo_replies(const char *how)
         fclose(f);
 }
 
-static void test_the_one_that_answers_is_named(void **state)
+static void test_responding_target_is_reported(void **state)
 {
         struct ip targets[] = {ip("192.0.2.1"), ip("127.0.0.7"), ip("198.51.100.1")};
         instant before = instant_now();
@@ -79,7 +79,7 @@ static void test_the_one_that_answers_is_named(void **state)
         assert_true(instant_reached(got.sent_at, before));
 }
 
-static void test_both_families(void **state)
+static void test_ipv4_and_ipv6_are_supported(void **state)
 {
         struct ip six[] = {ip("::1")}, both[] = {ip("192.0.2.1"), ip("::1")};
 
@@ -92,7 +92,7 @@ static void test_both_families(void **state)
         assert_int_equal(got.target_index, 1);
 }
 
-static void test_all_silent_is_said_at_the_timeout_once(void **state)
+static void test_timeout_is_reported_once(void **state)
 {
         struct ip targets[] = {ip("127.0.0.1"), ip("192.0.2.1")};
         instant began = instant_now();
@@ -113,7 +113,7 @@ static void on_heal(uv_timer_t *timer)
         uv_close((uv_handle_t *)timer, NULL);
 }
 
-static void test_a_lost_first_echo_costs_nothing(void **state)
+static void test_lost_first_echo_is_tolerated(void **state)
 {
         struct ip target = ip("127.0.0.1");
         instant began = instant_now();
@@ -129,7 +129,7 @@ static void test_a_lost_first_echo_costs_nothing(void **state)
         assert_true(span_between(began, got.sent_at).us >= 995000);
 }
 
-static void test_questions_do_not_take_each_others_answers(void **state)
+static void test_concurrent_requests_get_their_own_replies(void **state)
 {
         struct ip dead = ip("192.0.2.1"), alive = ip("127.0.0.1");
         static int answers[2];
@@ -146,7 +146,7 @@ static void test_questions_do_not_take_each_others_answers(void **state)
         assert_false(answers[1]);
 }
 
-static void test_limits(void **state)
+static void test_limits_are_enforced(void **state)
 {
         struct ip targets[PING_TARGETS_MAX + 1];
 
@@ -166,12 +166,12 @@ int main(void)
 {
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, open_stage, close_stage)
         const struct CMUnitTest tests[] = {
-                STAGED(test_the_one_that_answers_is_named),
-                STAGED(test_both_families),
-                STAGED(test_all_silent_is_said_at_the_timeout_once),
-                STAGED(test_a_lost_first_echo_costs_nothing),
-                STAGED(test_questions_do_not_take_each_others_answers),
-                STAGED(test_limits),
+                STAGED(test_responding_target_is_reported),
+                STAGED(test_ipv4_and_ipv6_are_supported),
+                STAGED(test_timeout_is_reported_once),
+                STAGED(test_lost_first_echo_is_tolerated),
+                STAGED(test_concurrent_requests_get_their_own_replies),
+                STAGED(test_limits_are_enforced),
         };
 
         if (unshare(CLONE_NEWNET) == -1) {

@@ -22,7 +22,7 @@ static uint32_t next_random(void)
         return x >> 8;
 }
 
-static void test_what_is_due_comes_by_its_latest_moment(void **state)
+static void test_timers_fire_by_their_deadline(void **state)
 {
         static struct timer_entry things[1000];
         struct timer_heap heap = {0};
@@ -79,7 +79,7 @@ static void end_open(struct end *end, struct poller *poller)
         assert_int_equal(poller_add(poller, &end->polled, fd[0], on_ready), 0);
 }
 
-static void test_a_socket_is_heard_until_it_is_closed(void **state)
+static void test_socket_is_polled_until_closed(void **state)
 {
         uv_loop_t loop;
         struct poller *poller;
@@ -119,8 +119,8 @@ static void test_a_socket_is_heard_until_it_is_closed(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_what_is_due_comes_by_its_latest_moment),
-                cmocka_unit_test(test_a_socket_is_heard_until_it_is_closed),
+                cmocka_unit_test(test_timers_fire_by_their_deadline),
+                cmocka_unit_test(test_socket_is_polled_until_closed),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

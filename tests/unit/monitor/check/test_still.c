@@ -66,7 +66,7 @@ static void serve(struct stage *stage, const char *answer)
         service.caller = -1;
 }
 
-static void who_stood_still_asks_again(void **state)
+static void paused_checker_repeats_its_probe(void **state)
 {
         struct stage stage;
         struct config_check c;
@@ -104,7 +104,7 @@ static void who_stood_still_asks_again(void **state)
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(who_stood_still_asks_again),
+                cmocka_unit_test(paused_checker_repeats_its_probe),
         };
 
         if (argc != 2)

@@ -37,7 +37,7 @@ static const struct {
         {"blind from the start stays unknown", 1, 1, "???", "uuu"},
 };
 
-static void test_rows(void **state)
+static void test_state_follows_rise_and_fall(void **state)
 {
         for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct check_health v = check_health_new((instant){1000});
@@ -97,7 +97,7 @@ static void long_check(struct config_check *c)
         ip_parse("10.0.0.7", &c->ip);
 }
 
-static void test_the_longest_definition_travels_whole(void **state)
+static void test_longest_definition_survives_encoding(void **state)
 {
         uint8_t bytes[CHECK_ENCODED_MAX], again[CHECK_ENCODED_MAX];
         struct config_check c, d, copy;
@@ -126,7 +126,7 @@ static void test_the_longest_definition_travels_whole(void **state)
         config_check_destroy(&c);
 }
 
-static void test_a_definition_without_what_it_needs_is_none(void **state)
+static void test_incomplete_definition_is_refused(void **state)
 {
         uint8_t bytes[CHECK_ENCODED_MAX];
         struct config_check c;
@@ -162,7 +162,7 @@ static void test_a_start_carries_the_definition(void **state)
                 assert_int_not_equal(checker_packet_decode(bytes, cut, &q), 0);
 }
 
-static void test_a_report_that_cannot_be_is_refused(void **state)
+static void test_invalid_report_is_refused(void **state)
 {
         struct checker_packet p = {
                 .type = PACKET_REPORT,
@@ -209,7 +209,7 @@ static void test_a_report_that_cannot_be_is_refused(void **state)
         assert_int_not_equal(checker_packet_decode(bytes, n, &q), 0);
 }
 
-static void test_what_is_steady_goes_together(void **state)
+static void test_unchanged_results_are_batched(void **state)
 {
         struct checker_packet p = {.type = PACKET_UNCHANGED, .unchanged_count = UNCHANGED_REPORTS_MAX}, q;
         static const uint8_t golden[] = {5, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0,
@@ -232,7 +232,7 @@ static void test_what_is_steady_goes_together(void **state)
         assert_int_not_equal(checker_packet_decode(bytes, n, &q), 0);
 }
 
-static void test_a_table_finds_in_any_order(void **state)
+static void test_map_finds_entries_in_any_order(void **state)
 {
         static const uint32_t ids[] = {5, 1, 9, 3, 0, 7, 400000, 8, 2};
         struct check_map t = {0};
@@ -292,14 +292,14 @@ static void test_words(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_rows),
+                cmocka_unit_test(test_state_follows_rise_and_fall),
                 cmocka_unit_test(test_longest_run),
-                cmocka_unit_test(test_the_longest_definition_travels_whole),
-                cmocka_unit_test(test_a_definition_without_what_it_needs_is_none),
+                cmocka_unit_test(test_longest_definition_survives_encoding),
+                cmocka_unit_test(test_incomplete_definition_is_refused),
                 cmocka_unit_test(test_a_start_carries_the_definition),
-                cmocka_unit_test(test_a_report_that_cannot_be_is_refused),
-                cmocka_unit_test(test_what_is_steady_goes_together),
-                cmocka_unit_test(test_a_table_finds_in_any_order),
+                cmocka_unit_test(test_invalid_report_is_refused),
+                cmocka_unit_test(test_unchanged_results_are_batched),
+                cmocka_unit_test(test_map_finds_entries_in_any_order),
                 cmocka_unit_test(test_words),
         };
 

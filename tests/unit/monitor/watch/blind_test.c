@@ -11,7 +11,7 @@
 
 #define is_blind(s, name) is(s, name, WATCH_TARGET_UNCHECKABLE)
 
-static void what_nobody_can_look_at_is_told_once_and_its_end(void **state)
+static void unknown_state_and_its_end_alert_once(void **state)
 {
         struct story s;
 
@@ -38,7 +38,7 @@ static void what_nobody_can_look_at_is_told_once_and_its_end(void **state)
         end(&s);
 }
 
-static void it_is_silenced_acknowledged_and_delayed_as_a_failure_is(void **state)
+static void unknown_state_is_suppressed_like_a_failure(void **state)
 {
         struct story s;
 
@@ -63,7 +63,7 @@ static void it_is_silenced_acknowledged_and_delayed_as_a_failure_is(void **state
         end(&s);
 }
 
-static void one_check_that_cannot_look_does_not_hide_another(void **state)
+static void unknown_check_does_not_hide_another(void **state)
 {
         static const char text[] = HEAD "watch web { hosts = 10.1.0.1 service http { check tcp { port = 80 } "
                                         "check icmp { } } }\n" PAGE;
@@ -84,7 +84,7 @@ static void one_check_that_cannot_look_does_not_hide_another(void **state)
         end(&s);
 }
 
-static void whoever_looks_next_goes_on(void **state)
+static void unknown_state_survives_a_takeover(void **state)
 {
         static const char text[] = HEAD WEB("", "") PAGE;
         struct story a, b;
@@ -113,10 +113,10 @@ static void whoever_looks_next_goes_on(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_nobody_can_look_at_is_told_once_and_its_end),
-                cmocka_unit_test(it_is_silenced_acknowledged_and_delayed_as_a_failure_is),
-                cmocka_unit_test(one_check_that_cannot_look_does_not_hide_another),
-                cmocka_unit_test(whoever_looks_next_goes_on),
+                cmocka_unit_test(unknown_state_and_its_end_alert_once),
+                cmocka_unit_test(unknown_state_is_suppressed_like_a_failure),
+                cmocka_unit_test(unknown_check_does_not_hide_another),
+                cmocka_unit_test(unknown_state_survives_a_takeover),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

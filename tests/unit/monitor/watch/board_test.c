@@ -85,7 +85,7 @@ static void done(struct alert_state *node[], int count)
                 alert_state_free(node[i]);
 }
 
-static void what_one_writes_all_have_and_then_they_are_quiet(void **state)
+static void record_reaches_all_nodes_and_traffic_stops(void **state)
 {
         char text[ALERT_STATE_VALUE_MAX + 1];
         struct alert_state *node[NODES];
@@ -108,7 +108,7 @@ static void what_one_writes_all_have_and_then_they_are_quiet(void **state)
 }
 
 /* While a cluster is upgraded node by node. */
-static void what_a_node_does_not_know_it_passes_on(void **state)
+static void unknown_records_are_forwarded(void **state)
 {
         uint64_t key = alert_state_key((enum alert_record_type)77, "later");
         struct alert_state *node[NODES];
@@ -133,7 +133,7 @@ static void what_a_node_does_not_know_it_passes_on(void **state)
         done(node, NODES);
 }
 
-static void the_later_writing_wins_everywhere(void **state)
+static void later_write_wins_everywhere(void **state)
 {
         char text[ALERT_STATE_VALUE_MAX + 1];
         struct alert_state *node[NODES];
@@ -150,7 +150,7 @@ static void the_later_writing_wins_everywhere(void **state)
         done(node, NODES);
 }
 
-static void losses_and_a_thousand_records_end_in_the_same(void **state)
+static void thousand_records_converge_despite_loss(void **state)
 {
         char name[32], a[ALERT_STATE_VALUE_MAX + 1], b[ALERT_STATE_VALUE_MAX + 1];
         struct alert_state *node[NODES];
@@ -176,7 +176,7 @@ static void losses_and_a_thousand_records_end_in_the_same(void **state)
         done(node, NODES);
 }
 
-static void who_was_away_brings_nothing_erased_back(void **state)
+static void returning_node_restores_no_erased_record(void **state)
 {
         char text[ALERT_STATE_VALUE_MAX + 1];
         struct alert_state *node[2];
@@ -207,7 +207,7 @@ static void who_was_away_brings_nothing_erased_back(void **state)
         done(node, 2);
 }
 
-static void a_mark_is_remembered_for_a_week_and_no_longer(void **state)
+static void tombstone_expires_after_a_week(void **state)
 {
         struct alert_state *b = alert_state_new(1, 1);
         uint64_t key = alert_state_key(ALERT_RECORD_SERVICE_STATE, "x");
@@ -227,7 +227,7 @@ static void a_mark_is_remembered_for_a_week_and_no_longer(void **state)
         alert_state_free(b);
 }
 
-static void there_are_no_more_marks_than_are_kept(void **state)
+static void tombstones_are_limited(void **state)
 {
         struct alert_state *b = alert_state_new(1, 1);
         char name[32];
@@ -242,7 +242,7 @@ static void there_are_no_more_marks_than_are_kept(void **state)
         alert_state_free(b);
 }
 
-static void what_is_no_post_changes_nothing(void **state)
+static void invalid_message_changes_nothing(void **state)
 {
         struct alert_state *node[2];
         uint8_t post[1200];
@@ -314,14 +314,14 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_node_that_lost_its_state_gets_its_own_records_back),
-                cmocka_unit_test(what_one_writes_all_have_and_then_they_are_quiet),
-                cmocka_unit_test(what_a_node_does_not_know_it_passes_on),
-                cmocka_unit_test(the_later_writing_wins_everywhere),
-                cmocka_unit_test(losses_and_a_thousand_records_end_in_the_same),
-                cmocka_unit_test(who_was_away_brings_nothing_erased_back),
-                cmocka_unit_test(a_mark_is_remembered_for_a_week_and_no_longer),
-                cmocka_unit_test(there_are_no_more_marks_than_are_kept),
-                cmocka_unit_test(what_is_no_post_changes_nothing),
+                cmocka_unit_test(record_reaches_all_nodes_and_traffic_stops),
+                cmocka_unit_test(unknown_records_are_forwarded),
+                cmocka_unit_test(later_write_wins_everywhere),
+                cmocka_unit_test(thousand_records_converge_despite_loss),
+                cmocka_unit_test(returning_node_restores_no_erased_record),
+                cmocka_unit_test(tombstone_expires_after_a_week),
+                cmocka_unit_test(tombstones_are_limited),
+                cmocka_unit_test(invalid_message_changes_nothing),
                 cmocka_unit_test(a_damaged_file_is_refused),
         };
 

@@ -10,7 +10,7 @@
 #define ROUTER        "routers:ping@10.0.0.254"
 #define BEHIND_ROUTER HEAD ROUTERS WEB("depends = \"" ROUTER "\"", "") PAGE
 
-static void what_is_behind_a_dead_router_is_told_to_nobody(void **state)
+static void failed_dependency_suppresses_alerts(void **state)
 {
         struct story s;
 
@@ -34,7 +34,7 @@ static void what_is_behind_a_dead_router_is_told_to_nobody(void **state)
         end(&s);
 }
 
-static void without_a_dead_router_it_is_told_a_moment_later(void **state)
+static void healthy_dependency_only_delays_alerts(void **state)
 {
         struct story s;
 
@@ -51,7 +51,7 @@ static void without_a_dead_router_it_is_told_a_moment_later(void **state)
         end(&s);
 }
 
-static void a_dependency_of_a_dependency_counts(void **state)
+static void dependencies_are_transitive(void **state)
 {
         struct story s;
 
@@ -93,7 +93,7 @@ static void take_over(struct story *from, struct story *to)
         step(to);
 }
 
-static void who_takes_over_as_the_router_returns_looks_before_it_tells(void **state)
+static void takeover_during_recovery_checks_before_alerting(void **state)
 {
         struct story a, b;
 
@@ -117,7 +117,7 @@ static void who_takes_over_as_the_router_returns_looks_before_it_tells(void **st
 }
 
 /* It has heard nothing before. The slowest check is the service's own here, not the router's. */
-static void a_core_that_has_just_started_leaves_a_slow_check_the_time_to_rise(void **state)
+static void new_core_waits_for_a_slow_check(void **state)
 {
         struct story a, b;
 
@@ -137,7 +137,7 @@ static void a_core_that_has_just_started_leaves_a_slow_check_the_time_to_rise(vo
         end(&b);
 }
 
-static void who_takes_over_as_the_router_dies_has_the_time_to_find_that_out(void **state)
+static void takeover_waits_for_the_result_of_a_dependency(void **state)
 {
         struct story a, b;
 
@@ -154,7 +154,7 @@ static void who_takes_over_as_the_router_dies_has_the_time_to_find_that_out(void
         end(&b);
 }
 
-static void a_watch_that_keeps_moving_is_told_of_all_the_same(void **state)
+static void moving_watch_still_alerts(void **state)
 {
         struct story a, b;
 
@@ -172,7 +172,7 @@ static void a_watch_that_keeps_moving_is_told_of_all_the_same(void **state)
         end(&b);
 }
 
-static void what_depends_on_nothing_does_not_wait_for_who_takes_over(void **state)
+static void independent_service_alerts_at_once_after_takeover(void **state)
 {
         struct story a, b;
 
@@ -189,14 +189,14 @@ static void what_depends_on_nothing_does_not_wait_for_who_takes_over(void **stat
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_behind_a_dead_router_is_told_to_nobody),
-                cmocka_unit_test(without_a_dead_router_it_is_told_a_moment_later),
-                cmocka_unit_test(a_dependency_of_a_dependency_counts),
-                cmocka_unit_test(who_takes_over_as_the_router_returns_looks_before_it_tells),
-                cmocka_unit_test(a_core_that_has_just_started_leaves_a_slow_check_the_time_to_rise),
-                cmocka_unit_test(who_takes_over_as_the_router_dies_has_the_time_to_find_that_out),
-                cmocka_unit_test(a_watch_that_keeps_moving_is_told_of_all_the_same),
-                cmocka_unit_test(what_depends_on_nothing_does_not_wait_for_who_takes_over),
+                cmocka_unit_test(failed_dependency_suppresses_alerts),
+                cmocka_unit_test(healthy_dependency_only_delays_alerts),
+                cmocka_unit_test(dependencies_are_transitive),
+                cmocka_unit_test(takeover_during_recovery_checks_before_alerting),
+                cmocka_unit_test(new_core_waits_for_a_slow_check),
+                cmocka_unit_test(takeover_waits_for_the_result_of_a_dependency),
+                cmocka_unit_test(moving_watch_still_alerts),
+                cmocka_unit_test(independent_service_alerts_at_once_after_takeover),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 /* Two nodes' clocks differ by a day, or one is set right: an hour stays an hour. */
-static void an_hour_of_silence_is_an_hour_whatever_the_clocks_say(void **state)
+static void silence_duration_ignores_clock_differences(void **state)
 {
         static const int64_t day = 86400000000;
         const struct watch_time here = {.now = {span_s(5000).us}, .wall_us = 1700000000000000};
@@ -35,7 +35,7 @@ static void an_hour_of_silence_is_an_hour_whatever_the_clocks_say(void **state)
 }
 
 /* Bytes that the first release wrote: `haven silence 1h web "new disk"`, and `haven disable web`. */
-static void marks_of_the_first_release_are_read(void **state)
+static void suppressions_of_the_first_release_are_read(void **state)
 {
         static const uint8_t silence[] = "\x01\x01\x03"
                                          "web\x00\x06\x0a\x24\x18\x1e\x40\x00\x00\x06\x0a\x24\xee\xb1\xe4\x00"
@@ -56,8 +56,8 @@ static void marks_of_the_first_release_are_read(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(an_hour_of_silence_is_an_hour_whatever_the_clocks_say),
-                cmocka_unit_test(marks_of_the_first_release_are_read),
+                cmocka_unit_test(silence_duration_ignores_clock_differences),
+                cmocka_unit_test(suppressions_of_the_first_release_are_read),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-static void a_failure_and_its_end_are_told_once_each(void **state)
+static void failure_and_recovery_alert_once(void **state)
 {
         struct story s;
 
@@ -32,7 +32,7 @@ static void a_failure_and_its_end_are_told_once_each(void **state)
         end(&s);
 }
 
-static void unknown_is_neither(void **state)
+static void unknown_is_neither_up_nor_down(void **state)
 {
         struct story s;
 
@@ -49,7 +49,7 @@ static void unknown_is_neither(void **state)
         end(&s);
 }
 
-static void one_of_several_checks_is_enough_to_be_down_and_all_to_be_up(void **state)
+static void service_is_up_only_if_all_checks_are(void **state)
 {
         struct story s;
 
@@ -66,7 +66,7 @@ static void one_of_several_checks_is_enough_to_be_down_and_all_to_be_up(void **s
         end(&s);
 }
 
-static void after_so_many_failures_or_so_long(void **state)
+static void alert_waits_for_a_count_or_duration(void **state)
 {
         struct story s;
 
@@ -98,7 +98,7 @@ static void after_so_many_failures_or_so_long(void **state)
         end(&s);
 }
 
-static void after_so_many_failures_within_a_time(void **state)
+static void alert_counts_failures_within_a_window(void **state)
 {
         struct story s;
 
@@ -120,7 +120,7 @@ static void after_so_many_failures_within_a_time(void **state)
         end(&s);
 }
 
-static void what_lasts_is_told_again_until_it_is_acknowledged(void **state)
+static void reminders_repeat_until_acknowledged(void **state)
 {
         struct story s;
 
@@ -142,7 +142,7 @@ static void what_lasts_is_told_again_until_it_is_acknowledged(void **state)
         end(&s);
 }
 
-static void what_is_acknowledged_before_it_is_told_is_not_told(void **state)
+static void early_acknowledgment_suppresses_the_alert(void **state)
 {
         struct story s;
 
@@ -162,7 +162,7 @@ static void what_is_acknowledged_before_it_is_told_is_not_told(void **state)
         end(&s);
 }
 
-static void outside_of_its_times_nothing_is_told_until_they_begin(void **state)
+static void alert_waits_for_its_period(void **state)
 {
         struct story s;
 
@@ -183,7 +183,7 @@ static void outside_of_its_times_nothing_is_told_until_they_begin(void **state)
         end(&s);
 }
 
-static void silence_ends_by_itself_and_what_still_fails_is_told(void **state)
+static void failure_alerts_when_silence_expires(void **state)
 {
         struct story s;
 
@@ -200,7 +200,7 @@ static void silence_ends_by_itself_and_what_still_fails_is_told(void **state)
         end(&s);
 }
 
-static void what_is_disabled_is_not_told_until_it_is_enabled(void **state)
+static void disabled_service_alerts_only_when_enabled(void **state)
 {
         static const char *const about[] = {"web", "web:http", ONE, "@10.1.0.1"};
         struct story s;
@@ -228,7 +228,7 @@ static void what_is_disabled_is_not_told_until_it_is_enabled(void **state)
         end(&s);
 }
 
-static void what_comes_and_goes_is_told_to_be_flapping_and_then_left_alone(void **state)
+static void flapping_alerts_once(void **state)
 {
         struct story s;
 
@@ -251,7 +251,7 @@ static void what_comes_and_goes_is_told_to_be_flapping_and_then_left_alone(void 
         end(&s);
 }
 
-static void an_alert_hears_only_of_what_it_is_for(void **state)
+static void alert_gets_only_its_subjects(void **state)
 {
         struct story s;
 
@@ -268,7 +268,7 @@ static void an_alert_hears_only_of_what_it_is_for(void **state)
 
 /* --- takeovers --- */
 
-static void after_a_takeover_nothing_is_told_twice_and_the_end_is_told(void **state)
+static void takeover_repeats_no_alert_and_reports_recovery(void **state)
 {
         static const char text[] = HEAD WEB("", "") "alert exec { command = /a  every = 10m }\n";
         struct story a, b;
@@ -306,7 +306,7 @@ static void after_a_takeover_nothing_is_told_twice_and_the_end_is_told(void **st
         end(&b);
 }
 
-static void failures_are_counted_on_where_a_watch_runs_next(void **state)
+static void failure_count_survives_a_takeover(void **state)
 {
         static const char text[] = HEAD WEB("", "") "alert exec { command = /a  after = 7 }\n";
         struct story a, b;
@@ -336,7 +336,7 @@ static void failures_are_counted_on_where_a_watch_runs_next(void **state)
         end(&b);
 }
 
-static void flapping_is_judged_on_where_a_watch_runs_next(void **state)
+static void flap_detection_survives_a_takeover(void **state)
 {
         static const char text[] = HEAD WEB("", "flapping = \"4 in 60s\"") PAGE;
         struct story a, b;
@@ -371,7 +371,7 @@ static void flapping_is_judged_on_where_a_watch_runs_next(void **state)
 }
 
 /* The record of what was told was lost with its writer: the notice is made again, under the same name. */
-static void a_notice_has_the_same_name_whoever_makes_it(void **state)
+static void notification_id_is_equal_on_all_nodes(void **state)
 {
         static const char text[] = HEAD WEB("", "") PAGE;
         uint8_t bytes[WATCH_RECORD_MAX];
@@ -394,7 +394,7 @@ static void a_notice_has_the_same_name_whoever_makes_it(void **state)
         end(&b);
 }
 
-static void a_reload_keeps_what_is_known(void **state)
+static void reload_keeps_service_states(void **state)
 {
         struct story s;
         struct config *fresh;
@@ -423,7 +423,7 @@ static void a_reload_keeps_what_is_known(void **state)
         end(&s);
 }
 
-static void what_is_no_record_is_refused(void **state)
+static void invalid_record_is_refused(void **state)
 {
         uint8_t bytes[WATCH_RECORD_MAX];
         struct watch_suppression m = {.type = SUPPRESSION_SILENCED,
@@ -465,24 +465,24 @@ static void what_is_no_record_is_refused(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_failure_and_its_end_are_told_once_each),
-                cmocka_unit_test(unknown_is_neither),
-                cmocka_unit_test(one_of_several_checks_is_enough_to_be_down_and_all_to_be_up),
-                cmocka_unit_test(after_so_many_failures_or_so_long),
-                cmocka_unit_test(after_so_many_failures_within_a_time),
-                cmocka_unit_test(what_lasts_is_told_again_until_it_is_acknowledged),
-                cmocka_unit_test(what_is_acknowledged_before_it_is_told_is_not_told),
-                cmocka_unit_test(outside_of_its_times_nothing_is_told_until_they_begin),
-                cmocka_unit_test(silence_ends_by_itself_and_what_still_fails_is_told),
-                cmocka_unit_test(what_is_disabled_is_not_told_until_it_is_enabled),
-                cmocka_unit_test(what_comes_and_goes_is_told_to_be_flapping_and_then_left_alone),
-                cmocka_unit_test(an_alert_hears_only_of_what_it_is_for),
-                cmocka_unit_test(after_a_takeover_nothing_is_told_twice_and_the_end_is_told),
-                cmocka_unit_test(failures_are_counted_on_where_a_watch_runs_next),
-                cmocka_unit_test(flapping_is_judged_on_where_a_watch_runs_next),
-                cmocka_unit_test(a_notice_has_the_same_name_whoever_makes_it),
-                cmocka_unit_test(a_reload_keeps_what_is_known),
-                cmocka_unit_test(what_is_no_record_is_refused),
+                cmocka_unit_test(failure_and_recovery_alert_once),
+                cmocka_unit_test(unknown_is_neither_up_nor_down),
+                cmocka_unit_test(service_is_up_only_if_all_checks_are),
+                cmocka_unit_test(alert_waits_for_a_count_or_duration),
+                cmocka_unit_test(alert_counts_failures_within_a_window),
+                cmocka_unit_test(reminders_repeat_until_acknowledged),
+                cmocka_unit_test(early_acknowledgment_suppresses_the_alert),
+                cmocka_unit_test(alert_waits_for_its_period),
+                cmocka_unit_test(failure_alerts_when_silence_expires),
+                cmocka_unit_test(disabled_service_alerts_only_when_enabled),
+                cmocka_unit_test(flapping_alerts_once),
+                cmocka_unit_test(alert_gets_only_its_subjects),
+                cmocka_unit_test(takeover_repeats_no_alert_and_reports_recovery),
+                cmocka_unit_test(failure_count_survives_a_takeover),
+                cmocka_unit_test(flap_detection_survives_a_takeover),
+                cmocka_unit_test(notification_id_is_equal_on_all_nodes),
+                cmocka_unit_test(reload_keeps_service_states),
+                cmocka_unit_test(invalid_record_is_refused),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
