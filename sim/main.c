@@ -1,6 +1,8 @@
 /* The main program of haven-sim, the deterministic simulator for src/cluster. It runs either named scenarios
  * (scenarios/runner.h) or random fault schedules (schedule/schedule.h), and checks the cluster's
  * invariants. */
+#include "base/child/process.h"
+#include "base/io.h"
 #include "scenarios/runner.h"
 #include "schedule/schedule.h"
 #include "stats.h"
@@ -12,6 +14,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -113,51 +116,19 @@ static void run_schedules_of_job(const struct options *o, int job, struct sim_st
 
 /* --- Parallel jobs --- */
 
-static bool send_all(int fd, const void *bytes, size_t n)
-{
-        for (const char *at = bytes; n > 0;) {
-                ssize_t sent = write(fd, at, n);
-                if (sent == -1 && errno != EINTR)
-                        return false;
-                at += sent > 0 ? sent : 0;
-                n -= sent > 0 ? (size_t)sent : 0;
-        }
-        return true;
-}
+struct job {
+        const struct options *options;
+        int index;
+};
 
-static bool receive_all(int fd, void *bytes, size_t n)
+static int run_job(int fd, const void *user)
 {
-        for (char *at = bytes; n > 0;) {
-                ssize_t got = read(fd, at, n);
-                if (got == 0 || (got == -1 && errno != EINTR))
-                        return false;
-                at += got > 0 ? got : 0;
-                n -= got > 0 ? (size_t)got : 0;
-        }
-        return true;
-}
+        const struct job *job = user;
+        static struct sim_stats stats;
 
-static int start_job(const struct options *o, int job, int *ret_fd)
-{
-        int ends[2];
-
-        if (pipe(ends) == -1)
-                return -errno;
+        run_schedules_of_job(job->options, job->index, &stats);
         fflush(stdout);
-        pid_t pid = fork();
-        if (pid == -1)
-                return -errno;
-        if (pid > 0) {
-                close(ends[1]);
-                *ret_fd = ends[0];
-                return 0;
-        }
-        struct sim_stats *t = calloc(1, sizeof(*t));
-        if (!t)
-                _exit(2);
-        run_schedules_of_job(o, job, t);
-        fflush(stdout);
-        _exit(send_all(ends[1], t, sizeof(*t)) ? 0 : 2);
+        return io_send_all(fd, &stats, sizeof(stats)) == 0 ? 0 : 2;
 }
 
 /* Runs the seeds in child processes, and adds their results to `all`. Returns false if a job fails to start
@@ -168,10 +139,13 @@ static bool run_jobs(const struct options *o, struct sim_stats *all)
         struct sim_stats *t = calloc(1, sizeof(*t));
         bool ok = t != NULL;
 
-        for (int job = 0; job < o->jobs && ok; job++)
-                ok = start_job(o, job, &fd[job]) == 0;
+        fflush(stdout);
         for (int job = 0; job < o->jobs && ok; job++) {
-                ok = receive_all(fd[job], t, sizeof(*t));
+                fd[job] = child_fork_with_socket(run_job, &(struct job){o, job}, SOCK_STREAM, NULL);
+                ok = fd[job] >= 0;
+        }
+        for (int job = 0; job < o->jobs && ok; job++) {
+                ok = io_recv_all(fd[job], t, sizeof(*t)) == 0;
                 if (ok)
                         sim_stats_merge(all, t);
         }

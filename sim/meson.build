@@ -12,8 +12,7 @@ sim_sources = files(
   'world/arbiter_model.c', 'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c',
   'world/event_queue.c', 'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c',
   'world/machine.c', 'world/membership.c', 'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c',
-  'world/timeline.c', 'world/witness.c',
-  'world/world.c')
+  'world/timeline.c', 'world/witness.c', 'world/world.c', '../src/base/child/process.c')
 
 # The simulator runs hours of virtual time, so the unmodified cluster state machine is recompiled with full optimization. A
 # sanitizer build needs only code coverage, and links the existing libraries instead.

@@ -5,8 +5,10 @@
 #include "api/client_connection.h"
 #include "api/request.h"
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/log.h"
+#include "base/net/socket.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -467,16 +469,9 @@ static void on_handle_closed(uv_handle_t *handle)
 /* Returns true if a process is listening on the socket `path`. */
 static bool is_socket_in_use(const char *path)
 {
-        struct sockaddr_un address = {.sun_family = AF_UNIX};
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        auto_close int fd = socket_connect_unix(path, SOCK_STREAM | SOCK_NONBLOCK, SPAN_ZERO);
 
-        if (fd == -1)
-                return false;
-        text_copy(address.sun_path, sizeof(address.sun_path), path);
-        int r = connect(fd, (struct sockaddr *)&address, sizeof(address));
-        bool listens = r == 0 || errno == EAGAIN; /* EAGAIN means that the listen queue is full. */
-        close(fd);
-        return listens;
+        return fd >= 0 || fd == -EAGAIN; /* EAGAIN means that the listen queue is full. */
 }
 
 static int listen_on(struct api *api, const char *path)

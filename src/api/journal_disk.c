@@ -2,6 +2,7 @@
 #include "api/journal_disk.h"
 
 #include "api/journal.h"
+#include "base/file.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -42,14 +43,9 @@ struct journal_disk {
 
 static bool ends_with_partial_line(const char *path, off_t size)
 {
-        char last = '\n';
-        int fd = size > 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+        char last;
 
-        if (fd == -1)
-                return false;
-        bool broken = pread(fd, &last, 1, size - 1) == 1 && last != '\n';
-        close(fd);
-        return broken;
+        return size > 0 && file_read_at(path, &last, 1, size - 1) == 0 && last != '\n';
 }
 
 static int open_file(struct journal_disk *d)

@@ -1,6 +1,9 @@
 /* Queries the kernel for the user, groups and login user of a Unix socket's peer. */
 #include "api/peer_credentials.h"
 
+#include "base/file.h"
+#include "base/path.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,23 +13,6 @@
 #ifndef SO_PEERGROUPS
 #define SO_PEERGROUPS 59
 #endif
-
-/* Returns the login user from /proc/PID/loginuid (proc(5)), or (uid_t)-1. The file is in kernel memory, so
- * reading it does not block. */
-static uid_t read_login_uid(pid_t pid)
-{
-        char path[64];
-        unsigned long uid = (uid_t)-1;
-
-        snprintf(path, sizeof(path), "/proc/%d/loginuid", (int)pid);
-        FILE *file = fopen(path, "re");
-        if (!file)
-                return (uid_t)-1;
-        if (fscanf(file, "%lu", &uid) != 1)
-                uid = (uid_t)-1;
-        fclose(file);
-        return (uid_t)uid;
-}
 
 int peer_get_credentials(int fd, struct peer_credentials *p)
 {
@@ -38,7 +24,8 @@ int peer_get_credentials(int fd, struct peer_credentials *p)
                 return -errno;
         p->pid = who.pid;
         p->uid = who.uid;
-        p->login = read_login_uid(who.pid);
+        /* The file is in kernel memory, so reading it does not block. */
+        p->login = (uid_t)file_read_number(PATH_FORMAT("/proc/%d/loginuid", (int)who.pid), -1);
         if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, p->group, &groups) == 0)
                 p->group_count = groups / sizeof(p->group[0]);
         p->group[p->group_count++] = who.gid;

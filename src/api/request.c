@@ -2,6 +2,7 @@
  * optional members of each command. */
 #include "api/request.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -77,14 +78,6 @@ static int find_request_type(const char *name)
 {
         for (size_t i = 0; i < ARRAY_SIZE(request_types); i++)
                 if (strcmp(request_types[i].name, name) == 0)
-                        return (int)i;
-        return -1;
-}
-
-static int find_param(const char *name)
-{
-        for (size_t i = 0; i < ARRAY_SIZE(param_names); i++)
-                if (strcmp(param_names[i], name) == 0)
                         return (int)i;
         return -1;
 }
@@ -207,7 +200,7 @@ static enum api_error parse_params(json_t *json, struct request *r, char *error)
         {
                 if (strcmp(key, "command") == 0)
                         continue;
-                int i = find_param(key);
+                int i = text_index(key, param_names, ARRAY_SIZE(param_names));
                 unsigned bit = i == -1 ? 0 : 1U << i;
                 if (!(bit & (request_types[r->type].must | request_types[r->type].may))) {
                         snprintf(error, REQUEST_ERROR_SIZE, "%s takes no member '%.40s'",

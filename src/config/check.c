@@ -3,6 +3,7 @@
 #include "config/check.h"
 
 #include "base/bytes.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/schema/schema.h"
 #include "config/value/url.h"
@@ -28,12 +29,12 @@ const char *config_check_type_name(enum check_type kind)
 
 int config_check_type_parse(const char *name, enum check_type *ret_kind)
 {
-        for (int k = 0; k < CHECK_TYPE_COUNT; k++)
-                if (strcmp(check_type_names[k], name) == 0) {
-                        *ret_kind = (enum check_type)k;
-                        return 0;
-                }
-        return -EINVAL;
+        int index = text_index(name, check_type_names, CHECK_TYPE_COUNT);
+
+        if (index < 0)
+                return -EINVAL;
+        *ret_kind = (enum check_type)index;
+        return 0;
 }
 
 bool config_check_type_is_supported(enum check_type kind)

@@ -1,6 +1,8 @@
 /* Detects a running havend from its lock file, for clients of the control socket. */
 #include "state/daemon_status.h"
 
+#include "base/file.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "state/paths.h"
 
@@ -20,24 +22,13 @@
  * lock and exit. */
 bool havend_is_running(const char *socket_path)
 {
-        char path[PATH_SIZE], directory[PATH_SIZE], name[16] = "";
-        int pid = 0;
+        char path[PATH_SIZE], directory[PATH_SIZE], name[16];
 
         if (!text_copy(directory, sizeof(directory), socket_path) ||
             path_join(dirname(directory), PATH_LOCK_FILE, path) < 0)
                 return false;
-        FILE *lock = fopen(path, "re");
-        if (!lock)
-                return false;
-        bool read = fscanf(lock, "%d", &pid) == 1;
-        fclose(lock);
-        snprintf(path, sizeof(path), "/proc/%d/comm", pid);
-        FILE *comm = read ? fopen(path, "re") : NULL;
-        if (!comm)
-                return false;
-        read = fscanf(comm, "%15s", name) == 1;
-        fclose(comm);
-        return read && strcmp(name, "havend") == 0;
+        return proc_read_name((pid_t)file_read_number(path, 0), name, sizeof(name)) &&
+               strcmp(name, "havend") == 0;
 }
 
 int havend_connect(int fd, const char *socket_path, span timeout)

@@ -3,6 +3,7 @@
  * in the pool. */
 #include "config/build/build_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -185,12 +186,9 @@ static void build_pool(struct config_tree *t, const struct config_entry *e, stru
 
 static bool parse_fwmark_title(const char *title, struct config_virtual_service *v)
 {
-        char *rest;
+        uint64_t mark;
 
-        if (strncmp(title, "mark:", 5) != 0 || title[5] < '0' || title[5] > '9')
-                return false;
-        unsigned long long mark = strtoull(title + 5, &rest, 10);
-        if (*rest != '\0' || mark == 0 || mark > UINT32_MAX)
+        if (!text_starts_with(title, "mark:") || !number_parse(title + strlen("mark:"), 1, UINT32_MAX, &mark))
                 return false;
         v->mark = (uint32_t)mark;
         snprintf(v->name, sizeof(v->name), "mark:%u", v->mark);

@@ -1,5 +1,6 @@
 /* Stores the settings and the name of one section, and reports unknown keywords. Used by the other build
  * files. */
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/build/build_internal.h"
 #include "config/node_attributes.h"
@@ -126,14 +127,6 @@ static const char *find_section_accepting_entry(const char *section, const struc
         return home;
 }
 
-static bool is_in_list(const char *word, const char *const *known, size_t count)
-{
-        for (size_t i = 0; i < count; i++)
-                if (strcmp(known[i], word) == 0)
-                        return true;
-        return false;
-}
-
 /* Reports an entry whose keyword is unknown in this section, or a setting that is written as a section or
  * vice versa. */
 void config_report_unknown_entry(struct config_tree *t, const struct config_entry *section, const char *name,
@@ -147,7 +140,7 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
         while (settings < SECTION_SETTINGS_MAX && (w = schema_next_setting(name, kind, &settings)))
                 known[settings - 1] = w->name;
         size_t count = settings + schema_list_subsections(name, &known[settings]);
-        if (is_in_list(e->keyword, known, count)) {
+        if (text_index(e->keyword, known, count) >= 0) {
                 if (e->is_section)
                         config_error(t, e->place, "%s is a setting and requires '='; write %s = VALUE",
                                      e->keyword, e->keyword);
@@ -213,7 +206,7 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
         }
         for (size_t i = 0; i < section->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *e = section->child[i];
-                if (e->is_section && is_in_list(e->keyword, inside, sections))
+                if (e->is_section && text_index(e->keyword, inside, sections) >= 0)
                         continue;
                 bool is_parameter = !e->is_section && section_takes_parameters(name) &&
                                     config_ocf_is_parameter_name(e->keyword);

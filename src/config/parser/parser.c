@@ -2,6 +2,7 @@
  * include("FILE"). */
 #include "config/parser/parser.h"
 
+#include "base/parse.h"
 #include "config/output/secret.h"
 
 #include "config/parser/scanner.h"
@@ -161,20 +162,12 @@ static void report_unexpected_token(struct config_parser *r)
         free(word);
 }
 
-static bool is_in_list(const char *word, const char *const *known, size_t count)
-{
-        for (size_t i = 0; i < count; i++)
-                if (strcmp(known[i], word) == 0)
-                        return true;
-        return false;
-}
-
 static bool has_setting(const char *section, const char *word)
 {
         const char *known[SECTION_SETTINGS_MAX];
         size_t count = schema_list_settings(section, known);
 
-        return is_in_list(word, known, count);
+        return text_index(word, known, count) >= 0;
 }
 
 static bool has_section(const char *section, const char *word)
@@ -182,7 +175,7 @@ static bool has_section(const char *section, const char *word)
         const char *known[SECTION_SETTINGS_MAX];
         size_t count = schema_list_subsections(section, known);
 
-        return is_in_list(word, known, count);
+        return text_index(word, known, count) >= 0;
 }
 
 /* Returns true for a known setting followed by a colon, as in YAML. */

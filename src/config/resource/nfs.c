@@ -1,6 +1,7 @@
 /* Parses the exports and clients of an NFS server, and validates the server against the other resources. */
 #include "config/resource/nfs.h"
 
+#include "base/path.h"
 #include "base/text.h"
 #include "config/strict.h"
 #include "config/validate/constraints.h"
@@ -46,13 +47,6 @@ const struct value_type value_type_clients = {"addresses and networks", parse_cl
 
 /* Validation. */
 
-static bool is_path_within(const char *path, const char *directory)
-{
-        size_t n = strlen(directory);
-
-        return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
-}
-
 /* Requires the exported directories and the clients' recovery state to be on storage that fails over with the
  * group. Otherwise the new node would have different files, and clients would get "stale file handle"
  * errors. */
@@ -65,7 +59,7 @@ static void validate_storage_paths(struct config_tree *t, const struct config_gr
                 bool moves = !disk;
                 for (size_t i = 0; i < g->resource_count && &g->resource[i] != r; i++)
                         moves |= g->resource[i].kind == RESOURCE_FILESYSTEM &&
-                                 is_path_within(*e, g->resource[i].name);
+                                 path_is_within(*e, g->resource[i].name);
                 if (!moves)
                         config_error(
                                 t, r->place,
@@ -73,7 +67,7 @@ static void validate_storage_paths(struct config_tree *t, const struct config_gr
                                 "the NFS server, so the exported files would differ between nodes; put a "
                                 "filesystem section that contains this directory before the nfs section",
                                 r->name, *e, g->name);
-                if (is_path_within(*e, "/run"))
+                if (path_is_within(*e, "/run"))
                         config_error(
                                 t, r->place,
                                 "nfs %s: cannot export %s, because the NFS server has a private /run directory; "

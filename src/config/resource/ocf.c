@@ -2,6 +2,7 @@
  * to own data. */
 #include "config/resource/ocf.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 
@@ -219,14 +220,6 @@ static const char *const data_agents[] = {
 static const char *const shared_filesystem_types[] = {"nfs",       "nfs4", "cifs",  "smb3",   "smbfs", "ceph",
                                                       "glusterfs", "gfs2", "ocfs2", "lustre", "tmpfs"};
 
-static bool is_in_list(const char *agent, const char *const *list, size_t count)
-{
-        for (size_t i = 0; i < count; i++)
-                if (strcmp(agent, list[i]) == 0)
-                        return true;
-        return false;
-}
-
 bool config_ocf_is_address(const struct config_resource *r)
 {
         static const char *const agents[] = {"heartbeat:IPaddr",
@@ -247,12 +240,12 @@ bool config_ocf_is_address(const struct config_resource *r)
                                              "heartbeat:openstack-virtual-ip"};
 
         return r->kind == RESOURCE_OCF && !r->ocf.promotable &&
-               is_in_list(r->ocf.agent, agents, ARRAY_SIZE(agents));
+               text_index(r->ocf.agent, agents, ARRAY_SIZE(agents)) >= 0;
 }
 
 bool config_ocf_manages_disk(const char *agent)
 {
-        return is_in_list(agent, disk_agents, ARRAY_SIZE(disk_agents));
+        return text_index(agent, disk_agents, ARRAY_SIZE(disk_agents)) >= 0;
 }
 
 bool config_ocf_protects_data(const char *agent)
@@ -261,8 +254,9 @@ bool config_ocf_protects_data(const char *agent)
                                              "heartbeat:portblock", "heartbeat:lvmlockd",
                                              "pacemaker:controld"};
 
-        return config_ocf_manages_disk(agent) || is_in_list(agent, data_agents, ARRAY_SIZE(data_agents)) ||
-               is_in_list(agent, guards, ARRAY_SIZE(guards));
+        return config_ocf_manages_disk(agent) ||
+               text_index(agent, data_agents, ARRAY_SIZE(data_agents)) >= 0 ||
+               text_index(agent, guards, ARRAY_SIZE(guards)) >= 0;
 }
 
 bool config_ocf_has_exclusive_data(const struct config_resource *r)
@@ -277,8 +271,8 @@ bool config_ocf_has_exclusive_data(const struct config_resource *r)
              i++)
                 if (strcmp(type, shared_filesystem_types[i]) == 0)
                         return false;
-        return is_in_list(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents)) ||
-               is_in_list(r->ocf.agent, data_agents, ARRAY_SIZE(data_agents));
+        return text_index(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents)) >= 0 ||
+               text_index(r->ocf.agent, data_agents, ARRAY_SIZE(data_agents)) >= 0;
 }
 
 /* Every file system of the group must use SCSI reservations, and no OCF agent may manage a disk or be
@@ -296,7 +290,7 @@ bool config_disks_fence_old_owner(const struct config *c, const struct config_gr
                 if ((r->kind == RESOURCE_FILESYSTEM && r->filesystem.guard != DISK_GUARD_RESERVATION) ||
                     config_as_ocf(r)->promotable ||
                     (r->kind == RESOURCE_OCF &&
-                     is_in_list(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents))))
+                     text_index(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents)) >= 0))
                         return false;
         }
         return config_first_filesystem(g) != NULL;

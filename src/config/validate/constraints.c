@@ -2,6 +2,7 @@
  * placement. Called by config_validate(). */
 #include "config/validate/constraints.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
 #include "config/resource/mac.h"
@@ -61,14 +62,6 @@ void config_validate_group_names(struct config_tree *t, const struct config *c, 
         }
 }
 
-static bool is_in_list(char *const *names, const char *name)
-{
-        for (; names && *names; names++)
-                if (strcmp(*names, name) == 0)
-                        return true;
-        return false;
-}
-
 /* Reports unknown groups in `after`. That list also contains the groups from `restart-with`, so each error
  * names the setting in which the user wrote the group. */
 static void validate_start_order_names(struct config_tree *t, const struct config *c,
@@ -76,7 +69,7 @@ static void validate_start_order_names(struct config_tree *t, const struct confi
 {
         for (char *const *name = g->after; name && *name; name++)
                 config_validate_group_names(t, c, g,
-                                            is_in_list(g->restart_with, *name) ? "restart-with" : "after",
+                                            text_is_listed(*name, g->restart_with) ? "restart-with" : "after",
                                             (char *const[]){*name, NULL});
 }
 

@@ -2,15 +2,9 @@
  * config_validate_constraints(). */
 #include "config/validate/live_migration.h"
 
-#include <string.h>
+#include "base/parse.h"
 
-static bool list_contains(char *const *names, const char *name)
-{
-        for (; names && *names; names++)
-                if (strcmp(*names, name) == 0)
-                        return true;
-        return false;
-}
+#include <string.h>
 
 /* Returns the name of a group that prevents the live migration of `g`, or NULL. Such a group must start
  * before `g` (`after`), must run on the same node (`with`), and runs on only one node at a time. */
@@ -19,7 +13,7 @@ static const char *find_blocking_dependency(const struct config *c, const struct
         for (char *const *name = g->after; name && *name; name++) {
                 int i = config_find_group(c, *name);
                 if (i >= 0 && !c->group[i].everywhere &&
-                    (list_contains(g->with, *name) || list_contains(c->group[i].with, g->name)))
+                    (text_is_listed(*name, g->with) || text_is_listed(g->name, c->group[i].with)))
                         return *name;
         }
         return NULL;

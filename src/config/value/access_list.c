@@ -2,6 +2,8 @@
  * "everybody". */
 #include "config/schema/schema.h"
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -17,28 +19,22 @@
  * from loading its configuration. */
 static int64_t lookup_uid(const char *name)
 {
-        FILE *file = fopen("/etc/passwd", "re");
+        auto_fclose FILE *file = file_open_stream("/etc/passwd");
         const struct passwd *p = NULL;
 
         while (file && (p = fgetpwent(file)) && strcmp(p->pw_name, name) != 0)
                 continue;
-        int64_t id = p ? (int64_t)p->pw_uid : -1;
-        if (file)
-                fclose(file);
-        return id;
+        return p ? (int64_t)p->pw_uid : -1;
 }
 
 static int64_t lookup_gid(const char *name)
 {
-        FILE *file = fopen("/etc/group", "re");
+        auto_fclose FILE *file = file_open_stream("/etc/group");
         const struct group *g = NULL;
 
         while (file && (g = fgetgrent(file)) && strcmp(g->gr_name, name) != 0)
                 continue;
-        int64_t id = g ? (int64_t)g->gr_gid : -1;
-        if (file)
-                fclose(file);
-        return id;
+        return g ? (int64_t)g->gr_gid : -1;
 }
 
 static int parse_access_entry(const struct config_setting *w, const struct setting_target *to,

@@ -1,7 +1,9 @@
 /* Manages the cgroup through which the supervisor can kill all processes of the groups. */
 #include "daemon/supervisor/cgroup.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "state/paths.h"
 
@@ -111,66 +113,29 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
         return -ENOENT;
 }
 
-/* Reads a file of /proc, which reports no size, into a buffer for `max` bytes. The caller frees the result.
- * Returns NULL and sets errno on failure. */
-static char *read_proc_file(const char *path, size_t max)
-{
-        char *text = malloc(max + 1);
-
-        if (!text)
-                return NULL;
-        ssize_t n = file_read(path, text, max);
-        if (n < 0) {
-                free(text);
-                errno = (int)-n;
-                return NULL;
-        }
-        text[n] = '\0';
-        return text;
-}
-
 static int get_process_cgroup_path(pid_t pid, char *path, size_t size)
 {
-        char proc[64] = "/proc/self/cgroup";
+        auto_free char *mountinfo = NULL;
+        auto_free char *cgroup = NULL;
+        ssize_t n = file_read_all("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX, &mountinfo);
 
-        if (pid)
-                snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
-        char *mountinfo = read_proc_file("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX);
-        char *cgroup = mountinfo ? read_proc_file(proc, PROC_CGROUP_FILE_SIZE_MAX) : NULL;
-        int error = cgroup ? cgroup_path_find(mountinfo, cgroup, path, size) : -errno;
-
-        free(cgroup);
-        free(mountinfo);
-        return error;
+        if (n >= 0)
+                n = file_read_all(pid ? PATH_FORMAT("/proc/%d/cgroup", (int)pid) : "/proc/self/cgroup",
+                                  PROC_CGROUP_FILE_SIZE_MAX, &cgroup);
+        return n < 0 ? (int)n : cgroup_path_find(mountinfo, cgroup, path, size);
 }
 
 bool cgroup_is_database_process(const char *path, pid_t pid)
 {
-        char proc[64], own[PATH_SIZE], database_cgroup[PATH_SIZE];
+        char own[PATH_SIZE];
         const char *name = strrchr(path, '/');
+        auto_free char *text = NULL;
 
-        snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
-        char *text = name ? read_proc_file(proc, PROC_CGROUP_FILE_SIZE_MAX) : NULL;
-        bool found = text && parse_cgroup_v2_path(text, own, sizeof(own)) &&
-                     (size_t)snprintf(database_cgroup, sizeof(database_cgroup),
-                                      "%s" CGROUP_DATABASE_SUFFIX "/", name) < sizeof(database_cgroup) &&
-                     strstr(own, database_cgroup);
-        free(text);
-        return found;
-}
-
-static int write_file(const char *dir, const char *name, const char *text)
-{
-        char path[PATH_SIZE + 64];
-
-        if ((size_t)snprintf(path, sizeof(path), "%s/%s", dir, name) >= sizeof(path))
-                return -ENAMETOOLONG;
-        int fd = open(path, O_WRONLY | O_CLOEXEC);
-        if (fd == -1)
-                return -errno;
-        int error = write(fd, text, strlen(text)) == -1 ? -errno : 0;
-        close(fd);
-        return error;
+        return name &&
+               file_read_all(PATH_FORMAT("/proc/%d/cgroup", (int)pid), PROC_CGROUP_FILE_SIZE_MAX, &text) >=
+                       0 &&
+               parse_cgroup_v2_path(text, own, sizeof(own)) &&
+               strstr(own, PATH_FORMAT("%s" CGROUP_DATABASE_SUFFIX "/", name));
 }
 
 /* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
@@ -227,7 +192,7 @@ static int visit_remove(const char *dir)
 
 int cgroup_kill(const char *path)
 {
-        int error = write_file(path, "cgroup.kill", "1");
+        int error = file_write_value(PATH_FORMAT("%s/cgroup.kill", path), "1");
 
         if (error != -ENOENT || access(path, F_OK) == -1)
                 return error;
@@ -266,7 +231,8 @@ static int move_processes(const char *from, const char *to)
                         empty = false;
                         /* The kernel lists a process in another PID namespace as 0. Writing 0 would move this
                          * process instead. */
-                        error = atoi(line) > 0 ? write_file(to, "cgroup.procs", line) : -EPERM;
+                        error = atoi(line) > 0 ? file_write_value(PATH_FORMAT("%s/cgroup.procs", to), line)
+                                               : -EPERM;
                 }
                 fclose(procs);
                 if (empty || (error && error != -ESRCH))

@@ -3,6 +3,7 @@
 #include "daemon/supervisor/supervisor.h"
 
 #include "base/duration.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -44,14 +45,10 @@ static void pass_fd_to_child(int fd, const char *name)
 
 static void restore_oom_score(const struct supervisor *s)
 {
-        if (s->oom_adjust[0] == '\0')
-                return;
-        int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-        if (fd == -1)
-                return;
-        if (write(fd, s->oom_adjust, strlen(s->oom_adjust)) == -1)
-                log_debug("cannot set oom_score_adj for the haven-core process: %s", strerror(errno));
-        close(fd);
+        int error = s->oom_adjust[0] ? file_write_value("/proc/self/oom_score_adj", s->oom_adjust) : 0;
+
+        if (error)
+                log_debug("cannot set oom_score_adj for the haven-core process: %s", strerror(-error));
 }
 
 /* Runs in the forked child: undoes the settings that are meant only for the supervisor, and executes

@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/supervisor/cgroup.h"
 #include "daemon/supervisor/fd_holder.h"
@@ -175,11 +176,10 @@ bool supervisor_detach(struct supervisor *s)
 
 static bool is_fd_holder_running(const struct detach_record *r)
 {
-        char path[64], name[32] = "";
+        char name[32];
 
-        text_format(path, sizeof(path), "/proc/%d/comm", r->pid);
         return liveness_process_start_time(r->pid) == r->started &&
-               file_read(path, name, sizeof(name) - 1) > 0 && strcmp(name, HOLDER_PROGRAM "\n") == 0;
+               proc_read_name(r->pid, name, sizeof(name)) && strcmp(name, HOLDER_PROGRAM) == 0;
 }
 
 static int reopen_fd_from_holder_process(const struct detach_record *r, int number, int flags, int *ret_fd)

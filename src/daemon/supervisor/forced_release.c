@@ -5,6 +5,8 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/parse.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/supervisor/cgroup.h"
 #include "net/address/lease_gate/gate.h"
@@ -229,11 +231,9 @@ void supervisor_remove_lease_gate(struct supervisor *s)
 
 static bool is_core_or_guard(int pid)
 {
-        char path[32], name[32] = "";
+        char name[32];
 
-        snprintf(path, sizeof(path), "/proc/%d/comm", pid);
-        return file_read(path, name, sizeof(name) - 1) > 0 &&
-               (strcmp(name, "haven-core\n") == 0 || strcmp(name, "haven-guard\n") == 0);
+        return proc_read_name(pid, name, sizeof(name)) && TEXT_IS_ONE_OF(name, "haven-core", "haven-guard");
 }
 
 /* Kills the supervisor's children, except database servers, and returns their number.

@@ -1,6 +1,8 @@
 /* Sends the log entries of haven-alert directly to the socket of the journal or of syslog. */
 #include "monitor/alert/system_log.h"
 
+#include "base/cleanup.h"
+#include "base/net/socket.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -21,18 +23,11 @@
  * receiver. */
 static int send_datagram(const char *path, const char *bytes, size_t n)
 {
-        struct sockaddr_un to = {.sun_family = AF_UNIX};
-        int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-        int r = 0;
+        auto_close int fd = socket_connect_unix(path, SOCK_DGRAM, SPAN_ZERO);
 
-        if (fd == -1)
-                return -errno;
-        text_copy(to.sun_path, sizeof(to.sun_path), path);
-        if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == -1 ||
-            (bytes && send(fd, bytes, n, MSG_NOSIGNAL) == -1))
-                r = -errno;
-        close(fd);
-        return r;
+        if (fd < 0)
+                return fd;
+        return bytes && send(fd, bytes, n, MSG_NOSIGNAL) == -1 ? -errno : 0;
 }
 
 /* Writes one journal field. Control characters become spaces, because a line break in the value would begin

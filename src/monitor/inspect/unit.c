@@ -3,6 +3,8 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/child/run.h"
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/system/libsystemd.h"
 #include "base/text.h"
 
@@ -128,7 +130,7 @@ static void add_variable(json_t *environment, const char *assignment)
 
 static void read_environment_file(json_t *environment, const char *path)
 {
-        FILE *f = fopen(path, "re");
+        auto_fclose FILE *f = file_open_stream(path);
         char line[4096];
 
         while (f && fgets(line, sizeof(line), f)) {
@@ -136,8 +138,6 @@ static void read_environment_file(json_t *environment, const char *path)
                 if (!strchr("#;", *start))
                         add_variable(environment, start);
         }
-        if (f)
-                fclose(f);
 }
 
 /* Expands variables as systemd does: a word "$NAME" becomes the words of the value, and "${NAME}" is replaced

@@ -3,6 +3,7 @@
 #include "resource/database/operation_protocol.h"
 
 #include "base/json_map.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <jansson.h>
@@ -12,16 +13,6 @@ static const char *const operation_names[DATA_OP_COUNT] = {"status",  "pause",  
                                                            "restart", "rebuild", "adopt"};
 static const char *const state_names[DATA_OP_STATE_COUNT] = {"idle", "running", "done", "failed"};
 
-/* Returns the index of `name` in `names`, or `count` if the name is not in the list. */
-static int find_name_index(const char *const *names, int count, const char *name)
-{
-        int i = 0;
-
-        while (i < count && (name == NULL || strcmp(names[i], name) != 0))
-                i++;
-        return i;
-}
-
 const char *data_operation_name(enum data_operation operation)
 {
         return operation_names[operation];
@@ -29,7 +20,9 @@ const char *data_operation_name(enum data_operation operation)
 
 enum data_operation data_operation_from_name(const char *name)
 {
-        return (enum data_operation)find_name_index(operation_names, DATA_OP_COUNT, name);
+        int index = name == NULL ? -1 : text_index(name, operation_names, DATA_OP_COUNT);
+
+        return index < 0 ? DATA_OP_COUNT : (enum data_operation)index;
 }
 
 const char *data_operation_state_name(enum data_operation_state state)

@@ -2,6 +2,7 @@
  * Called by config_validate_filesystems(). */
 #include "config/validate/resource/mount_points.h"
 
+#include "base/path.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
 #include "config/resource/mount_point.h"
@@ -118,13 +119,6 @@ static bool is_mounted_first(const struct config *c, const struct cluster_settin
 
 /* Validation. */
 
-static bool is_path_within(const char *path, const char *directory)
-{
-        size_t n = strlen(directory);
-
-        return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
-}
-
 static void validate_paths_in_group(struct config_tree *t, const struct resource_path *outer,
                                     const struct resource_path *inner)
 {
@@ -194,7 +188,7 @@ static bool old_releases_reject_conflict(const struct resource_path *outer, cons
         const char *o = outer->resource->name, *i = inner->resource->name;
 
         return outer->resource->kind == RESOURCE_FILESYSTEM && inner->resource->kind == RESOURCE_FILESYSTEM &&
-               (outer->group == inner->group ? is_path_within(i, o) : strcmp(o, i) == 0);
+               (outer->group == inner->group ? path_is_within(i, o) : strcmp(o, i) == 0);
 }
 
 void config_validate_mount_points(struct config_tree *t, const struct config *c)
@@ -209,7 +203,7 @@ void config_validate_mount_points(struct config_tree *t, const struct config *c)
         for (size_t o = 0; o < all.count; o++)
                 for (size_t i = 0; all.path[o].is_mount_point && i < all.count; i++) {
                         const struct resource_path *outer = &all.path[o], *inner = &all.path[i];
-                        if (outer == inner || !is_path_within(inner->text, outer->text) ||
+                        if (outer == inner || !path_is_within(inner->text, outer->text) ||
                             (!config_is_strict() && !old_releases_reject_conflict(outer, inner)))
                                 continue;
                         if (outer->group == inner->group)

@@ -2,6 +2,8 @@
  * take locks, and records each command with the user's name in the event log. */
 #include "daemon/core/core.h"
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/text.h"
 
 #include <pwd.h>
@@ -24,15 +26,13 @@ struct user_name_cache {
 void core_access_open(struct core *core)
 {
         struct user_name_cache *n = calloc(1, sizeof(*n));
-        FILE *file = fopen("/etc/passwd", "re");
+        auto_fclose FILE *file = file_open_stream("/etc/passwd");
         const struct passwd *p;
 
         while (n && file && n->count < CACHED_USERS_MAX && (p = fgetpwent(file))) {
                 n->user[n->count].uid = p->pw_uid;
                 text_copy(n->user[n->count++].name, sizeof(n->user[0].name), p->pw_name);
         }
-        if (file)
-                fclose(file);
         core->user_names = n;
 }
 

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/handle.h"
 #include "base/log.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/core/control/locks_internal.h"
 #include "daemon/core/control/run_cgroup.h"
@@ -131,9 +132,7 @@ static void describe_client_process(struct lock_client *c)
         char path[64], name[32] = "", words[2048] = "";
         const char *command = NULL;
 
-        snprintf(path, sizeof(path), "/proc/%d/comm", (int)c->pid);
-        if (file_read(path, name, sizeof(name) - 1) > 0)
-                name[strcspn(name, "\n")] = '\0';
+        (void)proc_read_name(c->pid, name, sizeof(name));
         snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)c->pid);
         ssize_t n = strcmp(name, "haven") == 0 ? file_read(path, words, sizeof(words) - 1) : 0;
         if (n > 0)

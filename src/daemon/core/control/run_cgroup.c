@@ -3,6 +3,8 @@
 
 #include "api/library/run_commands.h"
 #include "base/child/worker.h"
+#include "base/file.h"
+#include "base/path.h"
 #include "resource/engine/exec/cgroup.h"
 
 #include <errno.h>
@@ -35,18 +37,11 @@ static void build_cgroup_path(const char *root, const char *name, char path[stat
 
 static int add_process_to_cgroup(const char *path, pid_t pid)
 {
-        char file[CGROUP_PATH_SIZE + 16];
+        char number[16];
         int error = resource_cgroup_create(path);
 
-        if (error)
-                return error;
-        snprintf(file, sizeof(file), "%s/cgroup.procs", path);
-        int fd = open(file, O_WRONLY | O_CLOEXEC);
-        if (fd == -1)
-                return -errno;
-        error = dprintf(fd, "%d", (int)pid) < 0 ? -errno : 0;
-        close(fd);
-        return error;
+        snprintf(number, sizeof(number), "%d", (int)pid);
+        return error ? error : file_write_value(PATH_FORMAT("%s/cgroup.procs", path), number);
 }
 
 /* Returns whether the process belongs to the user. A connection can outlive the process that opened it, and

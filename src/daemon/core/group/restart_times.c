@@ -75,8 +75,7 @@ void core_restart_times_load(struct core *core)
 
         if (path_join(core->options.run_dir, PATH_RESTART_TIMES, path) < 0)
                 return;
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(path, text, sizeof(text));
         for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
                 parse_times_line(core, line);
 }

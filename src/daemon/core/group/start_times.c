@@ -48,8 +48,7 @@ void core_start_times_load(struct core *core)
 
         if (core->inherited.shared->core <= 1 || path_join(core->options.run_dir, PATH_START_TIMES, path) < 0)
                 return;
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(path, text, sizeof(text));
         for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
                 if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at) == 2)
                         restore_start_time(core, id, (instant){at});

@@ -4,6 +4,7 @@
 #include "daemon/core/core.h"
 
 #include "base/child/supervised.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "daemon/core/quorum/quorum.h"
@@ -45,17 +46,13 @@ void core_pill_configure_fencer(struct core *core)
 static void reset_if_pill_received(struct core *core, const char *mark)
 {
         uint8_t noted[PILL_BOOT_ID_SIZE], boot[PILL_BOOT_ID_SIZE];
-        int fd = open(mark, O_RDONLY | O_CLOEXEC);
 
-        if (fd == -1)
-                return;
-        if (read(fd, noted, sizeof(noted)) == PILL_BOOT_ID_SIZE && pill_read_boot_id(boot) == 0 &&
+        if (file_read_at(mark, noted, sizeof(noted), 0) == 0 && pill_read_boot_id(boot) == 0 &&
             memcmp(noted, boot, PILL_BOOT_ID_SIZE) == 0) {
                 log_error(
                         "pill: this machine must be reset, because it has received a poison pill since it booted");
                 atomic_store(&core->inherited.shared->reset_wanted, RESET_REASON_POISON_PILL);
         }
-        close(fd);
 }
 
 static void send_keys_to_pill_helper(struct core *core)

@@ -3,6 +3,7 @@
  * problems. */
 #include "daemon/core/status/simulate.h"
 
+#include "base/parse.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
@@ -37,11 +38,6 @@ static void set_forecast(struct failover_forecast *f, int answer, bool has_probl
         vsnprintf(f->survival.text, sizeof(f->survival.text), format, args);
         va_end(args);
         text_trim_partial_utf8(f->survival.text);
-}
-
-static bool has_prefix(const char *text, const char *prefix)
-{
-        return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* Returns whether the problem is about `node`, and applies to at least one of the groups in the bit mask
@@ -88,10 +84,10 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
          * still works. */
         if (strcmp(p->code, "address-conflict") == 0)
                 return problem_applies_to(core, p, "", to->unit);
-        if (has_prefix(p->object, "arbiter "))
+        if (text_starts_with(p->object, "arbiter "))
                 return (!p->node[0] || strcmp(p->node, target) == 0) &&
                        failover_needs_arbiter_vote(core, now);
-        if ((!has_prefix(p->object, "fence ") && strcmp(p->code, "fence-limit-reached") != 0) ||
+        if ((!text_starts_with(p->object, "fence ") && strcmp(p->code, "fence-limit-reached") != 0) ||
             (p->node[0] && strcmp(p->node, core->config->node[active].name) != 0))
                 return false;
         return failover_needs_fencing(core, group, active, now);

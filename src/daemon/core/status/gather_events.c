@@ -20,6 +20,7 @@
 #include "daemon/core/core.h"
 
 #include "api/view_json.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
@@ -114,15 +115,7 @@ static void append_event_line(void *user, const struct view_event *e)
         size_t n = line ? strlen(line) : 0;
 
         json_decref(json);
-        if (l->n + n + 1 > l->capacity) {
-                char *grown = realloc(l->text, 2 * l->capacity + n + 1);
-                if (!grown)
-                        n = 0;
-                else
-                        l->text = grown;
-                l->capacity = grown ? 2 * l->capacity + n + 1 : l->capacity;
-        }
-        if (n > 0) {
+        if (n > 0 && ARRAY_RESERVE(l->text, l->capacity, l->n + n + 1)) {
                 memcpy(l->text + l->n, line, n);
                 l->text[l->n + n] = '\n';
                 l->n += n + 1;

@@ -2,6 +2,7 @@
 #include "daemon/core/status/pressure.h"
 
 #include "base/file.h"
+#include "base/path.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,14 +15,10 @@
  * is unknown. */
 static double read_pressure_avg10(const char *resource)
 {
-        char path[64], line[512];
+        char text[512];
 
-        snprintf(path, sizeof(path), "/proc/pressure/%s", resource);
-        ssize_t n = file_read(path, line, sizeof(line) - 1);
-        if (n <= 0)
-                return 0;
-        line[n] = '\0';
-        const char *avg10 = strstr(line, "avg10=");
+        (void)file_read_text(PATH_FORMAT("/proc/pressure/%s", resource), text, sizeof(text));
+        const char *avg10 = strstr(text, "avg10=");
         return avg10 ? strtod(avg10 + strlen("avg10="), NULL) : 0;
 }
 

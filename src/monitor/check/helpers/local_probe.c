@@ -14,6 +14,8 @@
 #include "percent.h"
 
 #include "base/duration.h"
+#include "base/file.h"
+#include "base/path.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -115,24 +117,6 @@ static enum probe_exit_status probe_load_average(long long percent_max, long lon
         return used > (double)percent_max ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
-/* Reads the small file /proc/PID/NAME as a string. Returns its length, or -1. */
-static ssize_t read_proc_file(const char *pid, const char *name, char *text, size_t size)
-{
-        char path[300];
-        ssize_t n;
-        int fd;
-
-        snprintf(path, sizeof(path), "/proc/%s/%s", pid, name);
-        fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd == -1)
-                return -1;
-        n = read(fd, text, size - 1);
-        close(fd);
-        if (n >= 0)
-                text[n] = '\0';
-        return n;
-}
-
 static const char *get_basename(const char *path)
 {
         const char *slash = strrchr(path, '/');
@@ -147,8 +131,8 @@ static char get_process_state(const char *pid)
         char text[512];
         const char *end;
 
-        if (read_proc_file(pid, "stat", text, sizeof(text)) <= 0 || (end = strrchr(text, ')')) == NULL ||
-            end[1] != ' ')
+        if (file_read_head(PATH_FORMAT("/proc/%s/stat", pid), text, sizeof(text)) <= 0 ||
+            (end = strrchr(text, ')')) == NULL || end[1] != ' ')
                 return '?';
         return end[2];
 }
@@ -158,12 +142,12 @@ static char get_process_state(const char *pid)
 static int process_matches_program(const char *pid, const char *program)
 {
         char text[4096];
-        ssize_t n = read_proc_file(pid, "comm", text, sizeof(text));
+        ssize_t n = file_read_head(PATH_FORMAT("/proc/%s/comm", pid), text, sizeof(text));
 
         if (n > 0 && strcspn(text, "\n") < 15 && strlen(program) == strcspn(text, "\n") &&
             strncmp(text, program, strcspn(text, "\n")) == 0)
                 return 1;
-        n = read_proc_file(pid, "cmdline", text, sizeof(text));
+        n = file_read_head(PATH_FORMAT("/proc/%s/cmdline", pid), text, sizeof(text));
         if (n <= 0)
                 return 0;
         if (strcmp(get_basename(text), program) == 0 || strcmp(text, program) == 0)

@@ -3,6 +3,7 @@
 #include "monitor/check/runner/command_host.h"
 
 #include "base/child/account.h"
+#include "base/child/process.h"
 #include "base/child/sandbox.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
@@ -51,6 +52,7 @@ struct command {
         char *user[2];
         char *arguments[STRING_LIST_MAX];
         char *environment[STRING_LIST_MAX + ACCOUNT_ENV_COUNT];
+        const int *fd; /* COMMAND_FD_COUNT descriptors */
 };
 
 static struct {
@@ -114,8 +116,10 @@ static void switch_user(struct command *c, const int fd[static COMMAND_FD_COUNT]
         send_status(fd[COMMAND_FD_STATUS], COMMAND_USER_SWITCHED, 0);
 }
 
-static _Noreturn void exec_command(struct command *c, const int fd[static COMMAND_FD_COUNT])
+static int exec_command(const void *user)
 {
+        struct command *c = (struct command *)user; /* The child has its own copy. */
+        const int *fd = c->fd;
         struct rlimit files;
         struct sigaction normal = {.sa_handler = SIG_DFL};
         sigset_t none;
@@ -288,24 +292,15 @@ static bool is_command_running(uint64_t key)
 static void start_command(uint64_t key, struct command *c, const int fd[static COMMAND_FD_COUNT])
 {
         int socket = fd[COMMAND_FD_STATUS];
-        pid_t pid = -1;
-        int error = 0;
 
         if (is_command_running(key)) {
                 send_status(socket, COMMAND_ALREADY_RUNNING, 0);
                 close(socket);
                 return;
         }
-        if (host_state.count >= RUNNING_COMMANDS_MAX)
-                error = EAGAIN;
-        if (error == 0) {
-                pid = fork();
-                error = pid == -1 ? errno : 0;
-        }
-        if (pid == 0)
-                exec_command(c, fd);
-        if (error == 0)
-                error = -monitor_child(pid, key, socket);
+        c->fd = fd;
+        pid_t pid = host_state.count < RUNNING_COMMANDS_MAX ? child_fork(exec_command, c) : -EAGAIN;
+        int error = pid < 0 ? -pid : -monitor_child(pid, key, socket);
         if (error == 0)
                 return;
         if (pid > 0) {
@@ -420,10 +415,11 @@ static void on_request(uv_poll_t *poll, int status, int events)
                 ;
 }
 
-static _Noreturn void run_command_host(int fd)
+static int run_command_host(int fd, const void *user)
 {
         int r = 0;
 
+        close(CORE_SOCKET_FD); /* Only haven-checker may hold the socket to haven-core. */
         prctl(PR_SET_NAME, "haven-commands");
         prctl(PR_SET_CHILD_SUBREAPER, 1);
         /* Leave haven-checker's process group. If that group is killed, this process must survive to kill the
@@ -443,34 +439,17 @@ static _Noreturn void run_command_host(int fd)
                 char cause[PRIVILEGE_TEXT_SIZE];
 
                 log_error("checker: cannot run commands: %s", privilege_explain_user_switch(r, cause));
-                _exit(1);
+                return 1;
         }
         uv_signal_init(&host_state.loop, &host_state.orphans);
         uv_signal_start(&host_state.orphans, reap_or_kill_orphans, SIGCHLD);
         uv_poll_start(&host_state.poll, UV_READABLE, on_request);
         uv_run(&host_state.loop, UV_RUN_DEFAULT);
-        _exit(0);
+        return 0;
 }
 
 int command_host_start(bool as_users)
 {
-        int fd[2];
-
         host_state.as_users = as_users;
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fd) == -1)
-                return -errno;
-        pid_t pid = fork();
-        if (pid == -1) {
-                int r = -errno;
-                close(fd[0]);
-                close(fd[1]);
-                return r;
-        }
-        if (pid == 0) {
-                close(fd[0]);
-                close(CORE_SOCKET_FD); /* Only haven-checker may hold the socket to haven-core. */
-                run_command_host(fd[1]);
-        }
-        close(fd[1]);
-        return fd[0];
+        return child_fork_with_socket(run_command_host, NULL, SOCK_SEQPACKET, NULL);
 }

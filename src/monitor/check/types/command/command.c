@@ -3,6 +3,7 @@
  *
  * This code runs in haven-checker. A separate process starts the program (runner/command_host.h). This file
  * reads a bounded amount of the program's output and evaluates its exit status. */
+#include "base/array.h"
 #include "monitor/check/helpers/sql_probe.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/protocol.h"
@@ -209,14 +210,8 @@ static bool append_output(struct output_stream *s, const char *bytes, size_t n)
 {
         size_t take = n < CAPTURED_OUTPUT_SIZE_MAX - s->length ? n : CAPTURED_OUTPUT_SIZE_MAX - s->length;
 
-        if (s->length + take + 1 > s->capacity) {
-                size_t capacity = s->length + take + 1 < 512 ? 512 : 2 * (s->length + take) + 1;
-                char *text = realloc(s->text, capacity);
-                if (text == NULL)
-                        return false;
-                s->text = text;
-                s->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(s->text, s->capacity, s->length + take + 1))
+                return false;
         for (size_t i = 0; i < take; i++)
                 s->text[s->length + i] = bytes[i] == '\0' ? '?' : bytes[i];
         s->length += take;

@@ -1,6 +1,7 @@
 /* Helper functions that the check types of haven-checker share. They are declared in probe.h. */
 #include "monitor/check/probe.h"
 
+#include "base/net/socket.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
 
@@ -58,17 +59,7 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)
 
 int probe_connect_unix(const char *path)
 {
-        struct sockaddr_un to = {.sun_family = AF_UNIX};
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-
-        if (fd == -1)
-                return -errno;
-        text_copy(to.sun_path, sizeof(to.sun_path), path);
-        if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0)
-                return fd;
-        int r = -errno;
-        close(fd);
-        return r;
+        return socket_connect_unix(path, SOCK_STREAM | SOCK_NONBLOCK, SPAN_ZERO);
 }
 
 /* A missing socket counts as a refused connection, because it is the usual sign that nothing is listening, and

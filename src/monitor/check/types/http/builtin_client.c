@@ -5,6 +5,7 @@
  * body only if a pattern must match it. libcurl (curl_client.c) handles all other checks, at several times
  * the cost. libcurl also takes over when a redirect must be followed or the response is ambiguous. Both
  * clients use evaluate.c. */
+#include "base/array.h"
 #include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/common/tcp_request.h"
 #include "monitor/check/types/http/evaluate.h"
@@ -90,23 +91,6 @@ static size_t format_http_request(const struct check_http *check, const struct h
 
 /* --- The response --- */
 
-/* Makes room for `bytes` bytes and a NUL. The buffer at least doubles, so that a body that arrives in small
- * pieces causes few reallocations. */
-static bool grow_body_buffer(struct probe *p, size_t bytes)
-{
-        size_t capacity = p->body_capacity * 2 > bytes + 1 ? p->body_capacity * 2 : bytes + 1;
-        char *body;
-
-        if (bytes < p->body_capacity)
-                return true;
-        body = realloc(p->body, capacity);
-        if (body == NULL)
-                return false;
-        p->body = body;
-        p->body_capacity = capacity;
-        return true;
-}
-
 /* Takes the next part of the response body, and stores it if the check has an `expect` pattern. Returns true
  * if reading should stop, either because enough of the body has arrived or because memory has run out. */
 static bool append_body(struct probe *p, struct http_bytes part)
@@ -115,7 +99,7 @@ static bool append_body(struct probe *p, struct http_bytes part)
         size_t take = part.size < capacity ? part.size : capacity;
 
         if (p->check->expect != NULL) {
-                p->no_memory = !grow_body_buffer(p, p->body_bytes + take);
+                p->no_memory = !ARRAY_RESERVE(p->body, p->body_capacity, p->body_bytes + take + 1);
                 if (p->no_memory)
                         return true;
                 memcpy(p->body + p->body_bytes, part.start, take);
