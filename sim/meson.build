@@ -10,8 +10,8 @@ sim_sources = files(
   'scenarios/witness.c', 'schedule/availability.c', 'schedule/faults.c', 'schedule/generate.c', 'schedule/jitter.c',
   'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_change.c',
   'world/arbiter_model.c', 'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c',
-  'world/event_queue.c', 'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c',
-  'world/machine.c', 'world/membership.c', 'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c',
+  'world/event_queue.c', 'world/faults.c', 'world/fence.c', 'world/invariants.c', 'world/lock.c',
+  'world/machine.c', 'world/membership.c', 'world/migration.c', 'world/network.c', 'world/supervisor.c',
   'world/timeline.c', 'world/witness.c', 'world/world.c', '../src/base/child/process.c')
 
 # The simulator runs hours of virtual time, so the unmodified cluster state machine is recompiled with full optimization. A

@@ -4,7 +4,6 @@
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
-#include "world/disk_arbiter.h"
 
 #define TIME_STEP span_us(100)
 

@@ -4,7 +4,6 @@
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
-#include "world/etcd_arbiter.h"
 
 /* Runs until the node's lease is renewed. Returns false if that takes more than 500 ms. */
 static bool run_until_lease_renewal(struct scenario_context *s, uint8_t node)

@@ -1,7 +1,6 @@
 /* Scenarios in which a planned operation must not cause an outage. */
 #include "scenarios/scenario.h"
 
-#include "world/arbiter_change.h"
 #include "world/arbiter_model.h"
 
 enum { ALPHA, BETA, GAMMA };

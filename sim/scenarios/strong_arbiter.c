@@ -4,7 +4,6 @@
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
-#include "world/disk_arbiter.h"
 
 /* The longest acceptable outage in a failover. It allows for the slowest type of arbiter. */
 #define FAILOVER_TIME_MAX span_ms(600)

@@ -3,7 +3,6 @@
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
-#include "world/witness.h"
 
 #define FAILOVER_TIME_MAX span_ms(570)
 

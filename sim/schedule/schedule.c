@@ -2,7 +2,6 @@
  * them, and checks that the cluster recovers. */
 #include "schedule/schedule_internal.h"
 
-#include "world/arbiter_change.h"
 #include "world/arbiter_model.h"
 
 #include <stdarg.h>

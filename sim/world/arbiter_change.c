@@ -1,6 +1,5 @@
 /* The models `changing` and `changing-weak`. Each world has two arbiters, and each node's configuration file names
  * one of them. An operator changes the files one at a time, in both directions. */
-#include "world/arbiter_change.h"
 
 #include "world/arbiter_model.h"
 

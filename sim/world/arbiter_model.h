@@ -14,6 +14,8 @@
 #include "world/world_internal.h"
 
 #include "cluster/arbiter/witness_vote.h"
+#include "quorum/disk/voter.h"
+#include "world/world.h"
 
 struct arbiter_model {
         const char *name; /* as in `--arbiter NAME` */
@@ -106,3 +108,42 @@ void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct wit
 
 void arbiter_model_create(struct world *w);
 void arbiter_model_destroy(struct world *w);
+
+/* Lets scenarios and schedules change the arbiter. The world must have arbiter_changing or
+ * arbiter_changing_weak. */
+
+/* Asks the nodes to record the arbiter, and returns false until all have confirmed that. Then writes arbiter 0
+ * (the initial one) or 1 to the node's file, and restarts its haven-core if that is a change. */
+bool world_configure_arbiter(struct world *w, uint8_t node, uint8_t which);
+/* Begins, continues or reverses a change on most of the nodes. */
+void world_change_arbiter_randomly(struct world *w);
+
+/* Lets scenarios control the simulated arbiter disk. These functions require a world with arbiter_disk. */
+
+/* Sets an additional delay for each phase of the node's disk operations: the write, the read and the
+ * completion. */
+void world_disk_set_delay(struct world *w, uint8_t node, span more);
+/* Sets whether the node's writes are held back, so that they do not reach the disk. */
+void world_disk_hold_writes(struct world *w, uint8_t node, bool hold);
+/* Completes the node's pending write, the read that follows it, and the delivery of the result, all at this
+ * instant. A write must be pending. */
+void world_disk_complete_write(struct world *w, uint8_t node);
+/* Returns the record of the node's pending write, or NULL if there is none. */
+const struct disk_record *world_disk_pending_write(const struct world *w, uint8_t node);
+
+/* Lets scenarios control the network path to etcd. These functions require a world with arbiter_etcd. */
+
+/* Sets an additional delay for each request from the node to etcd (`there`) and for each reply (`back`). A
+ * lease renewal takes two requests. */
+void world_etcd_set_delay(struct world *w, uint8_t node, span there, span back);
+/* Returns the revision of the etcd key that stores the arbiter's state. */
+int64_t world_etcd_revision(const struct world *w);
+
+/* Lets scenarios control the simulated witness. These functions require a world with arbiter_witness. */
+
+void world_witness_power_off(struct world *w);
+void world_witness_power_on(struct world *w);
+/* Sets an additional delay for the witness's disk writes. */
+void world_witness_set_disk_delay(struct world *w, span more);
+/* Sets an additional delay for the node's requests to the witness. */
+void world_witness_delay_requests(struct world *w, uint8_t node, span more);

@@ -3,7 +3,6 @@
 #include "world/database.h"
 
 #include "world/database_internal.h"
-#include "world/replica_invariants.h"
 #include "world/timeline.h"
 
 #include <assert.h>

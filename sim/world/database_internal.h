@@ -4,6 +4,7 @@
 
 #include "world/database.h"
 #include "world/timeline.h"
+#include "world/world_internal.h"
 
 #define DATABASE_REPORT_RING_SIZE 32
 #define SYNC_SET_HISTORY_SIZE     16
@@ -112,3 +113,6 @@ void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all
 /* Records that the primary has acknowledged the writes up to offset `at`, and checks that no failover can
  * lose them (invariant I6). */
 void sim_db_acknowledge_write(struct world *w, struct sim_database *e, uint32_t at);
+/* Checks that commits do not wait for an asynchronous replica (replication rule K9). `waits` is the mask of
+ * the replicas for which the primary on `node` waits. */
+void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits);

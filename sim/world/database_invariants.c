@@ -1,7 +1,47 @@
 /* Checks that the simulated databases (database.c) lose no acknowledged write (invariant I6). The checks run
  * at each promotion, at each acknowledgment, and when a synchronous set is committed. */
 #include "world/database_internal.h"
-#include "world/replica_invariants.h"
+
+/* Checks the simulated databases against the rules for asynchronous replicas, never-promoted replicas and
+ * strict mode (replication rules K9 to K11 in docs/internals/rules.md). */
+
+void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits)
+{
+        uint64_t wrong =
+                /* A node that an operator once promoted is exempt. It stays in the synchronous set until its
+                 * removal is committed (replication rule K2). */
+                waits & w->config.asynchronous & ~w->manually_promoted;
+
+        if (wrong && !w->used_default_replica_modes)
+                world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                            "commits wait for an asynchronous replica", node,
+                                            (uint8_t)__builtin_ctzll(wrong));
+}
+
+/* Checks that an asynchronous or never-promoted replica becomes the primary only by an operator's command
+ * (replication rule K10). `node` is being promoted, and `accepted` means that an operator has ordered
+ * this. */
+static void world_check_promotion(struct world *w, uint8_t node, bool accepted)
+{
+        w->manually_promoted |= (uint64_t)accepted << node;
+        if (((w->config.asynchronous | w->config.never_promoted) & ~w->manually_promoted) >> node & 1 &&
+            !w->used_default_replica_modes)
+                world_record_node_violation(w, VIOLATION_NEEDLESS_MOVE,
+                                            "a replica that is never promoted has been promoted", node,
+                                            NODE_NONE);
+}
+
+/* Checks that in strict mode, no write is acknowledged without a synchronous replica (replication rule K11).
+ * `node` is the primary, and `confirmed` is the mask of the replicas that have the write. */
+static void world_check_strict_write(struct world *w, uint8_t node, uint64_t confirmed)
+{
+        uint64_t asynchronous = w->config.asynchronous & ~w->manually_promoted;
+
+        if (w->config.strict && !(confirmed & ~asynchronous) && !w->used_default_replica_modes)
+                world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                            "a write is acknowledged without a replica in strict mode", node,
+                                            NODE_NONE);
+}
 
 void sim_db_check_promotion(struct world *w, const struct sim_database *e)
 {

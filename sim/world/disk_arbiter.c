@@ -4,7 +4,6 @@
  * The model assumes two properties that the real I/O code ensures and docs/internals/protocol-arbiters.md
  * states. First, a node has at most one write in progress, even across restarts. Second, no write from an
  * earlier boot reaches the disk after the first write of the next boot. */
-#include "world/disk_arbiter.h"
 #include "world/arbiter_model.h"
 
 #include <assert.h>

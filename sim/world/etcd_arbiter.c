@@ -1,7 +1,6 @@
 /* The model of the etcd arbiter: a single linearizable key with compare-and-swap. The store makes no
  * decisions; each node evaluates the value with src/cluster/arbiter/cas_arbiter.c. A request can be lost
  * before it is executed, and its reply can be lost afterwards. */
-#include "world/etcd_arbiter.h"
 
 #include "world/arbiter_model.h"
 

@@ -1,6 +1,5 @@
 /* The model of the witness arbiter. It runs src/cluster/arbiter/witness_vote.c on a separate simulated
  * machine, which has a lossy network path, a drifting clock and a disk with write latency. */
-#include "world/witness.h"
 
 #include "world/arbiter_model.h"
 

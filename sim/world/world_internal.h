@@ -216,7 +216,7 @@ struct world {
         uint8_t acting_arbiter; /* with two arbiters (arbiter_change.c), the one whose code is running */
         struct sim_database_group *databases; /* one per group with replicated data; NULL: no such group */
         /* Some node has used VARIANT_DEFAULT_REPLICA_MODES, which turns off asynchronous replicas,
-         * never-promoted replicas and strict mode. The checks of replica_invariants.h then do not apply. */
+         * never-promoted replicas and strict mode. The checks of rules K9 to K11 then do not apply. */
         bool used_default_replica_modes;
         uint64_t manually_promoted; /* nodes that an operator has promoted or tried to promote */
         uint32_t flapping;          /* generation number; flap events of earlier generations are ignored */
@@ -327,8 +327,6 @@ void sim_supervisor_release_groups(struct world *w, struct machine *m);
 
 void machine_fence_node(struct world *w, struct machine *m, uint8_t target);
 void machine_watchdog_arm(struct world *w, struct machine *m);
-/* Passes the result of a fencing operation to the fence arbiter, if the world uses that arbiter. */
-void world_report_fence_result(struct world *w, uint8_t node, bool off);
 /* Tells the fence arbiter on node `by` that an operator has confirmed that `node` is off. */
 void world_report_confirmed_off(struct world *w, uint8_t by, uint8_t node);
 void world_on_fence(struct world *w, const struct sim_event *h);

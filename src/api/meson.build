@@ -1,6 +1,6 @@
 # haven(8) needs only the views, and neither libuv nor the server.
 view_lib = static_library(
-  'view', 'print.c', 'view.c', 'view_changes.c', 'view_health.c', 'view_json.c', 'view_status.c', 'view_text.c',
+  'view', 'print.c', 'view.c', 'view_health.c', 'view_json.c', 'view_status.c', 'view_text.c',
   include_directories: inc, dependencies: [jansson])
 view = declare_dependency(link_with: view_lib, include_directories: inc, dependencies: [base, problem, jansson])
 

@@ -160,8 +160,6 @@ bool arbiter_is_split_brain_possible(const struct cluster *c);
  * stands in only for voters that have been silent for the duration `silence`. If `votes` is set (for
  * elections and commits), it also stands in for voters that cannot write their state file. */
 bool arbiter_weak_vote_counts(const struct cluster *c, uint64_t set, span silence, bool votes);
-
-/* arbiter/arbiter_change.c */
 void arbiter_record_if_requested(struct cluster *c);
 /* Takes the next step toward the configured arbiter, which all voters must have in their files. Returns false if
  * it is too early for that. */
@@ -364,12 +362,9 @@ enum eligibility eligibility_of_node(const struct cluster *c, uint8_t g, uint8_t
 bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, uint8_t node);
 bool peer_is_online(const struct cluster *c, uint8_t node);
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query);
-
-/* placement/flapping.c */
 /* Counts the repeated faults of a node, so that a failback to it can be delayed. `disturbed` means that the
  * node currently cannot run the group, and `holds` means that it holds the group. */
 void flapping_record_node_state(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds);
-bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 
 /* groups/start_order.c */
 /* Returns a group that must start before group `g` and has not started yet, or NULL. */

@@ -285,7 +285,7 @@ struct cluster {
         instant lease_missed_since;
         instant lease_lost_at; /* when this node's lease ended; LONG_AGO: it has one, or never had one */
         /* After regaining its lease, the leader delays failovers until this time, so that the other nodes can
-         * reconnect (placement/failover_delay.c). */
+         * reconnect (placement/leader_decisions.c). */
         instant reconnect_until;
         /* The newest version of the replicated state that was committed with a weak arbiter's vote in place
          * of a node's. */

@@ -10,7 +10,6 @@ there fails the test: then the rule has moved, and the row with it.
 E = "src/cluster/consensus/election.c"
 L = "src/cluster/consensus/leader.c"
 T = "src/cluster/groups/ownership.c"
-TA = "src/cluster/groups/ownership_adopt.c"
 S = "src/cluster/consensus/send.c"
 H = "src/cluster/consensus/receive.c"
 G = "src/cluster/placement/leader_decisions.c"
@@ -103,7 +102,7 @@ REMOVALS = [
      "        c->shared = start->shared;\n",
      "        c->shared = start->shared;\n        c->shared.lease_end = instant_add(start->now, settings->timing.lease);\n",
      "forced-release-needs-new-epoch"),
-    ("the ledger: what is held is forgotten with the core", 5, TA,
+    ("the ledger: what is held is forgotten with the core", 5, T,
      "        for (uint8_t i = 0; i < c->shared.ownership_count; i++) {",
      "        for (uint8_t i = 0; i < 0; i++) {", "forced-release-needs-new-epoch"),
     ("who lost its state votes", 6, C,
@@ -185,10 +184,10 @@ REMOVALS = [
      "        t->released = t->state == OWNERSHIP_WARM;", "        t->released = true;", "standby-outlives-leaders"),
     ("an assignment is for any boot of its owner", 13, T,
      "        if (is_self(c, a->owner) && a->owner_boot == c->self.boot)", "        if (is_self(c, a->owner))", "assignment-before-reboot-is-ignored"),
-    ("the first core of a boot does not clean up", 13, TA,
+    ("the first core of a boot does not clean up", 13, T,
      "                if (!is_in_shared_state(c, c->settings->group[g].id))",
      "                if (!is_in_shared_state(c, c->settings->group[g].id) && !c->first_core)", "havend-restart-stops-leftovers"),
-    ("a later core does not clean up what it is the first to name", 13, TA,
+    ("a later core does not clean up what it is the first to name", 13, T,
      "                if (!is_in_shared_state(c, c->settings->group[g].id))",
      "                if (!is_in_shared_state(c, c->settings->group[g].id) && c->first_core)",
      "core-restart-stops-leftover-group"),
@@ -223,7 +222,7 @@ REMOVALS = [
      "        if (is_switchover_declined(c, g, a)) {", "        if (false && is_switchover_declined(c, g, a)) {", "replication-declined-switchover-stops-nothing"),
     ("a node told to release what it never held says nothing", 17, T,
      "        if (a->from != NODE_NONE && is_self(c, a->from))\n                ownership_seal_epoch(t, a->from_epoch);\n", "", "released-then-rebooted-same-epoch"),
-    ("a restarted core revives what was being let go", 18, TA,
+    ("a restarted core revives what was being let go", 18, T,
      "                        ownership_stop_group(c, (uint8_t)g,\n"
      "                                             \"the stop had begun before haven-core was restarted\");",
      "                        cluster_add_action(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);", "core-killed-while-it-stops"),
@@ -333,7 +332,7 @@ REMOVALS = [
      "        if (a->unconfirmed_count && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK &&\n"
      "            resolve_split_brain(c, g, a))\n"
      "                return false;\n", "", "split-brain-keeps-original-owner"),
-    ("what the file no longer names is forgotten", 5, TA,
+    ("what the file no longer names is forgotten", 5, T,
      "                        unconfigured_add_group(c, was);\n", "", "group-stays-out-of-the-file"),
     ("each loss of a node does not lengthen its wait", "I5", "src/cluster/placement/eligibility.c",
      "        if (p->flaps > 1)\n", "        if (false)\n", "failback-delay-grows"),
@@ -435,7 +434,7 @@ REMOVALS = [
      "                s.wait = k->primary_reported ? k->request.wait | k->joining : 0;\n", COPIES),
     ("an engine that has ended keeps its epoch", "K5", "src/cluster/groups/ownership_event.c",
      "        ownership_stop_group(c, g, why);\n        c->ownership[g].primary_exited = true;\n", "        c->ownership[g].primary_exited = true;\n", "replication-crash-promotes-replica"),
-    ("what a core asked for is forgotten with it", "K6", TA,
+    ("what a core asked for is forgotten with it", "K6", T,
      "                replication_restore_sync_set_request(c, (uint8_t)g, &was->sync_request);\n", "", "random --copies --arbiter all"),
     ("two requests have one number", "K6", K,
      "        k->request = *promise;\n        k->request.serial++;\n", "        k->request = *promise;\n", "unit copies"),
@@ -545,7 +544,7 @@ REMOVALS = [
      "return restart_with_frozen_stop_reason(c, g);", "return NULL;", "freeze-dependent-restarts"),
     ("freeze: a frozen group waits for a slow stop", 45, T, "= freeze_may_release_before_stop(c, g, a);", "= false;", "freeze-slow-stop"),
     ("flapping: the failback is not delayed", 46, "src/cluster/placement/eligibility.c", " && !is_flapping(c, g, i)", "", "failback-flapping"),
-    ("flapping: the failback is delayed beside an earlier release", 46, "src/cluster/placement/flapping.c",
+    ("flapping: the failback is delayed beside an earlier release", 46, "src/cluster/placement/eligibility.c",
      "freeze_is_supported(c);", "true;", "failback-flapping-earlier-release"),
     ("new leader: a node that was isolated does not listen first", 47, "src/cluster/consensus/election.c",
      "if (instant_before(c->now, c->listen_until))", "if (false)", "freeze-listens"),

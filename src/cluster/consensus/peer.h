@@ -36,7 +36,7 @@ struct peer_status {
         uint16_t penalty;
 };
 
-/* Tracks how often one node has recently become unable to run one group (placement/flapping.c). */
+/* Tracks how often one node has recently become unable to run one group (placement/eligibility.c). */
 struct flapping_state {
         bool disturbed;
         uint8_t count;

@@ -107,11 +107,9 @@ bool freeze_handback_is_unconfirmed(const struct cluster *c, uint8_t g, const st
  * not served it yet (rule 42). Returns whether the group was returned. */
 bool freeze_try_return_to_old_owner(struct cluster *c, uint8_t g, const struct assignment *a);
 
-/* --- placement/failover_delay.c: waiting for an unreachable owner --- */
+/* --- placement/leader_decisions.c: waiting for an unreachable owner --- */
 
 /* Notices that this node has lost or regained its lease. Called before and after each event. */
 void failover_delay_track_lease(struct cluster *c);
 /* Returns when the setting `failover-delay` allows the failover from the unreachable `owner`. */
 instant failover_delay_end(const struct cluster *c, uint8_t g, uint8_t owner);
-/* Returns whether the leader must still wait for the unreachable `owner` of the group. */
-bool failover_is_delayed(const struct cluster *c, uint8_t g, uint8_t owner);

@@ -34,7 +34,7 @@ bool migration_begin_receiving(struct cluster *c, uint8_t g);
  * start as soon as the source has released the group. */
 bool migration_target_may_finish_start(const struct cluster *c, uint8_t g);
 
-/* migration_leader.c */
+/* The leader's part. */
 /* Records a live migration, if one is possible, after the leader has assigned the group to a node. `previous`
  * is the epoch before that assignment. */
 void migration_begin_if_possible(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous);

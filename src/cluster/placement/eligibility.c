@@ -1,5 +1,6 @@
 /* Determines each node's eligibility for each group, which is the input for placement (placement.h). */
 #include "cluster/cluster_internal.h"
+#include "cluster/freeze/freeze.h"
 #include "cluster/placement/planned.h"
 #include "cluster/placement/retry.h"
 
@@ -126,6 +127,41 @@ static bool is_stable_for_failback(const struct cluster *c, const struct cluster
         if (g->policy.failback == FAILBACK_AFTER)
                 wait = span_max(wait, g->policy.failback_after);
         return p->up && instant_reached(c->now, instant_add(p->up_since, wait));
+}
+
+/* Delays the failback to a node that keeps losing its network (docs/internals/rules.md, rule 46).
+ * consensus/receive.c counts how often a peer has gone offline. This file counts what consensus/receive.c
+ * cannot see: a lost carrier on any node, and the lost lease of this node. */
+
+/* failback delay after a node's second disturbance; each further one doubles the delay */
+#define FAILBACK_DELAY_INITIAL span_s(2)
+/* a node's count of disturbances is reset after this long without one */
+#define FLAP_COUNT_RESET_AFTER span_s(600)
+
+void flapping_record_node_state(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds)
+{
+        struct flapping_state *f = &c->facts[g][node].flapping;
+
+        if (disturbed == f->disturbed)
+                return;
+        if (disturbed && instant_reached(c->now, instant_add(f->changed, FLAP_COUNT_RESET_AFTER)))
+                f->count = 0;
+        /* Count the disturbance only if the node holds the group. Otherwise clients are not affected, and the
+         * failback delay merely starts again. */
+        if (disturbed && holds && f->count < PEER_FLAP_COUNT_MAX)
+                f->count++;
+        f->disturbed = disturbed;
+        f->changed = c->now;
+}
+
+static bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        const struct flapping_state *f = &c->facts[g][node].flapping;
+
+        return f->count > 1 &&
+               instant_before(c->now, instant_add(f->changed, span_multiply(FAILBACK_DELAY_INITIAL,
+                                                                            1 << (f->count - 2)))) &&
+               freeze_is_supported(c);
 }
 
 /* Returns whether the node has recently lost its network or its lease too often while it held the group or a

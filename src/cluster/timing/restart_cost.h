@@ -36,7 +36,7 @@ struct timeout_floor cluster_timeout_floor(const struct cluster *c);
 void cluster_timeout_floor_text(const struct cluster *c, const struct timeout_floor *limit, char *text,
                                 size_t size);
 
-/* --- freeze/prediction.c --- */
+/* --- freeze/freeze.c --- */
 
 enum freeze_obstacle {
         FREEZE_OBSTACLE_NONE,

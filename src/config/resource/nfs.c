@@ -4,7 +4,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "config/strict.h"
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <errno.h>
 #include <stdio.h>

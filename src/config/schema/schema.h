@@ -160,8 +160,7 @@ extern const struct value_type value_type_span, value_type_int, value_type_port,
         value_type_ip, value_type_ips, value_type_endpoints, value_type_nodes, value_type_preferences,
         value_type_groups, value_type_lag, value_type_failback, value_type_restart_limit, value_type_events,
         value_type_signal, value_type_profile, value_type_user, value_type_fence_agent;
-extern const struct value_type value_type_access_list; /* value/access_list.c */
-extern const struct value_type value_type_networks;    /* value/network.c */
+extern const struct value_type value_type_access_list, value_type_networks; /* value/access_list.c */
 /* value/watch.c */
 extern const struct value_type value_type_hosts, value_type_names, value_type_string_list,
         value_type_service_refs, value_type_periods, value_type_watch_placement, value_type_alert_threshold,

@@ -1,9 +1,8 @@
 /* Compares the load of groups with the capacity of nodes, and limits the number of virtual IPs per node.
  * Called by config_validate_constraints(). */
-#include "config/validate/capacity.h"
+#include "config/validate/validate.h"
 
 #include "config/strict.h"
-#include "config/validate/constraints.h"
 
 #include <string.h>
 

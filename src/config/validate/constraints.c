@@ -1,17 +1,17 @@
-/* Validates the group settings `with`, `apart`, `after` and `everywhere`, and calls the other validations of
- * placement. Called by config_validate(). */
-#include "config/validate/constraints.h"
+/* Validates a group's placement constraints and its policies for failures, freezing, live migration and read
+ * replicas. Called by config_validate(). */
 
+#include "base/duration.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "cluster/cluster.h"
 #include "config/cluster_settings.h"
+#include "config/config.h"
+#include "config/parser/syntax_tree.h"
+#include "config/resource/freeze.h"
 #include "config/resource/mac.h"
 #include "config/schema/schema.h"
-#include "config/validate/capacity.h"
-#include "config/validate/failure_actions.h"
-#include "config/validate/freeze.h"
-#include "config/validate/live_migration.h"
-#include "config/validate/read_replicas.h"
+#include "config/validate/validate.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -261,6 +261,270 @@ static void validate_kept_connections(struct config_tree *t, const struct config
                 config_error(t, place,
                              "group %s: keep-connections cannot be used, because %s; remove the setting",
                              g->name, why);
+}
+
+/* Rejects failure actions and instance limits that a group cannot support. */
+
+static void require_fence_devices(struct config_tree *t, const struct config *c, const struct config_group *g,
+                                  const char *word)
+{
+        for (size_t i = 0; i < g->node_count; i++)
+                if (!config_can_fence(c, g->node[i])) {
+                        config_error(
+                                t, config_setting_location(t, g, word),
+                                "group %s has %s = fence, but no fence device can power off node %s; add a fence section for that node",
+                                g->name, word, c->node[g->node[i]].name);
+                        return;
+                }
+}
+
+static void config_validate_failure_actions(struct config_tree *t, const struct config *c,
+                                            const struct config_group *g)
+{
+        struct config_location place = config_setting_location(t, g, "on-failure");
+        const char *action = schema_failure_actions[g->policy.on_failure];
+
+        if (g->policy.on_failure == ON_FAILURE_FENCE)
+                require_fence_devices(t, c, g, "on-failure");
+        if (g->policy.on_stop_failure == STOP_FAILURE_FENCE)
+                require_fence_devices(t, c, g, "on-stop-failure");
+        if (g->policy.on_failure > ON_FAILURE_MOVE && config_replicated_resource(g))
+                config_error(
+                        t, place,
+                        "group %s cannot have on-failure = %s, because a group with replicated data always fails over when its primary fails; use restart or move",
+                        g->name, action);
+        if (g->everywhere &&
+            (g->policy.on_failure == ON_FAILURE_BLOCK || g->policy.on_failure == ON_FAILURE_FENCE))
+                config_error(
+                        t, place,
+                        "group %s cannot have on-failure = %s, because it runs on all of its nodes (everywhere = yes); use restart, stop, ignore or standby",
+                        g->name, action);
+}
+
+/* Validates the case in which the `restart-with` setting of `g` names an `everywhere` group. `g` then
+ * restarts together with the instance of that group on its own node. Every node of `g` must therefore run
+ * such an instance. */
+static void validate_restart_dependencies(struct config_tree *t, const struct config *c,
+                                          const struct config_group *g)
+{
+        for (char *const *name = g->restart_with; name && *name; name++) {
+                int index = config_find_group(c, *name);
+                if (index < 0 || !c->group[index].everywhere)
+                        continue;
+                const struct config_group *provider = &c->group[index];
+                bool local = provider->policy.instances == 0;
+                for (size_t i = 0; i < g->node_count; i++)
+                        local = local && memchr(provider->node, g->node[i], provider->node_count);
+                if (!local)
+                        config_error(
+                                t, config_setting_location(t, g, "restart-with"),
+                                "group %s cannot restart with group %s, which has everywhere = yes but might not "
+                                "run on every node of group %s; use 'after' instead of 'restart-with'",
+                                g->name, *name, g->name);
+        }
+}
+
+static void config_validate_instances(struct config_tree *t, const struct config *c,
+                                      const struct config_group *g)
+{
+        struct config_location place = config_setting_location(t, g, "instances");
+
+        validate_restart_dependencies(t, c, g);
+        if (g->policy.instances && !g->everywhere)
+                config_error(t, place,
+                             "group %s: the 'instances' setting applies only to a group that runs on several "
+                             "nodes at once; add everywhere = yes, or remove 'instances'",
+                             g->name);
+        for (size_t i = 0; g->policy.instances && i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_GLUSTER)
+                        config_error(
+                                t, place,
+                                "group %s: the GlusterFS volume %s keeps a replica on every node of the group, so the group must run on all of them; remove the 'instances' setting",
+                                g->name, g->resource[i].name);
+        for (char *const *name = g->with; name && *name; name++) {
+                int other = config_find_group(c, *name);
+                if (other >= 0 && c->group[other].policy.instances)
+                        config_error(
+                                t, config_setting_location(t, g, "with"),
+                                "group %s cannot run with group %s, which the 'instances' setting limits to some "
+                                "of its nodes; use 'after' instead of 'with', or remove 'instances'",
+                                g->name, *name);
+        }
+}
+
+/* Warns of freeze settings that cannot work. */
+
+#define REASON_SIZE 256
+
+/* Returns whether the group itself cannot be frozen in this cluster, and describes the cause in `text`. */
+static bool find_own_freeze_blocker(const struct config *c, const struct config_group *g, char *text,
+                                    size_t size)
+{
+        bool weak = c->arbiter.type != ARBITER_MAJORITY && !config_arbiter_is_strong(c->arbiter.type) &&
+                    c->node_count % 2 == 0;
+
+        if (config_find_freeze_blocker(g, text, size))
+                return true;
+        text_copy(text, size, FREEZE_WEAK_ARBITER_TEXT);
+        return weak && config_replicated_resource(g);
+}
+
+/* Returns whether the group, or a group that must run on the same node, cannot be frozen. Describes the cause
+ * in `text`. */
+static bool find_freeze_blocker(const struct config *c, const struct cluster_settings *s, uint8_t group,
+                                char *text, size_t size)
+{
+        if (find_own_freeze_blocker(c, &c->group[group], text, size))
+                return true;
+        for (uint64_t left = s->group[group].with; left; left &= left - 1) {
+                const struct config_group *other = &c->group[__builtin_ctzll(left)];
+                if (find_own_freeze_blocker(c, other, text, size)) {
+                        text_format(text, size, "it runs with group %s, which cannot be frozen", other->name);
+                        return true;
+                }
+        }
+        return false;
+}
+
+/* `s` holds the groups of `c`, and `group` is an index into both. */
+static void config_validate_freeze(struct config_tree *t, const struct config *c,
+                                   const struct cluster_settings *s, uint8_t group)
+{
+        const struct config_group *g = &c->group[group];
+        char why[REASON_SIZE], delay[SPAN_TEXT_SIZE], timeout[SPAN_TEXT_SIZE];
+
+        if (!find_freeze_blocker(c, s, group, why, sizeof(why))) {
+                if (g->policy.failover_delay.us > g->freeze_timeout.us)
+                        config_warning(
+                                t, config_setting_location(t, g, "failover-delay"),
+                                "group %s: failover-delay (%s) is longer than freeze-timeout (%s), so a disconnected node stops the group while the cluster is still waiting for that node; raise freeze-timeout or lower failover-delay",
+                                g->name, span_format(g->policy.failover_delay, delay),
+                                span_format(g->freeze_timeout, timeout));
+        } else if (config_has_custom_freeze_timeout(g)) {
+                config_warning(
+                        t, config_setting_location(t, g, "freeze-timeout"),
+                        "group %s: freeze-timeout has no effect, because the group cannot be frozen: %s; remove the setting",
+                        g->name, why);
+        }
+}
+
+/* Rejects `live-migration` in groups that cannot be migrated while they run. */
+
+/* Returns the name of a group that prevents the live migration of `g`, or NULL. Such a group must start
+ * before `g` (`after`), must run on the same node (`with`), and runs on only one node at a time. */
+static const char *find_blocking_dependency(const struct config *c, const struct config_group *g)
+{
+        for (char *const *name = g->after; name && *name; name++) {
+                int i = config_find_group(c, *name);
+                if (i >= 0 && !c->group[i].everywhere &&
+                    (text_is_listed(*name, g->with) || text_is_listed(g->name, c->group[i].with)))
+                        return *name;
+        }
+        return NULL;
+}
+
+static void validate_migratable_resource(struct config_tree *t, const struct config *c,
+                                         const struct config_group *g, const struct config_resource *r)
+{
+        const char *provider = find_blocking_dependency(c, g);
+
+        if (config_as_ocf(r)->promotable || g->everywhere)
+                config_error(
+                        t, r->place,
+                        "ocf %s: a resource that runs on all nodes cannot be migrated; remove 'live-migration' or '%s'",
+                        r->name, config_as_ocf(r)->promotable ? "promotable" : "everywhere");
+        else if (g->resource_count > 1)
+                config_error(
+                        t, r->place,
+                        "ocf %s: live-migration = yes requires that group %s has no other resource; put the others in a separate group, and see haven-agents(5)",
+                        r->name, g->name);
+        else if (g->exclusive != EXCLUSIVE_DATA)
+                config_error(
+                        t, r->place,
+                        "ocf %s: live-migration = yes requires exclusive = data; remove 'exclusive' from group %s",
+                        r->name, g->name);
+        else if (provider)
+                config_error(
+                        t, r->place,
+                        "ocf %s cannot be migrated live, because it needs group %s, which runs on only one node at a time; give that group everywhere = yes, or remove 'live-migration'",
+                        r->name, provider);
+}
+
+static void config_validate_migration(struct config_tree *t, const struct config *c,
+                                      const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (config_as_ocf(&g->resource[i])->live_migration)
+                        validate_migratable_resource(t, c, g, &g->resource[i]);
+}
+
+/* Verifies that `reads` names a replicated database with a replica on each of the group's nodes. */
+
+/* Returns the database group that `reads` names. Reports an error and returns NULL if there is no suitable
+ * group. */
+static const struct config_group *find_database_group(struct config_tree *t, const struct config *c,
+                                                      const struct config_group *group)
+{
+        char *names[] = {(char *)group->reads, NULL};
+        int o = config_find_group(c, group->reads);
+
+        config_validate_group_names(t, c, group, "reads", names);
+        if (o < 0)
+                return NULL;
+        if (!config_replicated_resource(&c->group[o])) {
+                config_error(
+                        t, config_setting_location(t, group, "reads"),
+                        "group %s: reads = %s names a group that has no replicated database; 'reads' must "
+                        "name a group that has a postgresql, mariadb or mysql resource",
+                        group->name, group->reads);
+                return NULL;
+        }
+        if (config_replicated_resource(&c->group[o])->kind == RESOURCE_DRBD) {
+                config_error(t, config_setting_location(t, group, "reads"),
+                             "group %s: reads = %s requires a readable database replica, but the replica of "
+                             "drbd %s is not readable; remove the 'reads' setting",
+                             group->name, group->reads, config_replicated_resource(&c->group[o])->name);
+                return NULL;
+        }
+        return &c->group[o];
+}
+
+static void config_validate_read_replicas(struct config_tree *t, const struct config *c,
+                                          const struct cluster_settings *s, uint8_t g)
+{
+        const struct config_group *group = &c->group[g], *read;
+        struct config_location place = config_setting_location(t, group, "reads");
+
+        if (!group->reads[0]) {
+                if (config_setting_location(t, group, "lag").line != group->place.line)
+                        config_error(
+                                t, config_setting_location(t, group, "lag"),
+                                "group %s: 'lag' (the maximum replication lag) applies only to a group that "
+                                "reads from a database replica; add the 'reads' setting or remove 'lag'",
+                                group->name);
+                return;
+        }
+        read = find_database_group(t, c, group);
+        if (!read)
+                return;
+        for (size_t i = 0; i < group->node_count; i++)
+                if (!memchr(read->node, group->node[i], read->node_count))
+                        config_error(
+                                t, place,
+                                "group %s: reads = %s names a group that has no replica on %s; remove that node "
+                                "from the 'nodes' setting of this group",
+                                group->name, read->name, c->node[group->node[i]].name);
+        if (group->everywhere)
+                config_error(
+                        t, place,
+                        "group %s: the 'reads' setting cannot be combined with everywhere = yes, which runs "
+                        "the group even where no replica is readable; remove one of the two settings",
+                        group->name);
+        if (read == group || s->group[g].with >> (read - c->group) & 1)
+                config_error(
+                        t, place,
+                        "group %s: reads = %s places the group on a node with a replica, but a 'with' constraint places it on the node of the primary; remove either the 'reads' or the 'with' setting",
+                        group->name, read->name);
 }
 
 void config_validate_constraints(struct config_tree *t, const struct config *c)

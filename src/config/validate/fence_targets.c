@@ -1,6 +1,6 @@
 /* Rejects fence devices that use one outlet or BMC for two nodes, and `arbiter fence` with devices that leave
  * the fenced node running. */
-#include "config/validate/fence_targets.h"
+#include "config/validate/validate.h"
 
 #include "base/text.h"
 #include "config/fence_agents.h"

@@ -5,6 +5,8 @@
  * functions also run when the build stage has found errors, so they must tolerate incomplete values. */
 #pragma once
 
+#include "cluster/settings.h"
+#include "config/config.h"
 #include "config/parser/syntax_tree.h"
 
 /* Runs all validations. */
@@ -22,3 +24,72 @@ void config_validate_node_check(struct config_tree *t, const struct config_check
 /* Validates a check of a director's pool. Earlier releases did not validate these checks, so errors are
  * reported only if config_is_strict() is true. */
 void config_validate_pool_check(struct config_tree *t, const struct config_check *k);
+
+/* Validates that the nodes have enough capacity for the load and the virtual IPs that they may receive.
+ * `s` must be the result of config_to_cluster_settings() for `c`. */
+void config_validate_capacity(struct config_tree *t, const struct config *c,
+                              const struct cluster_settings *s);
+
+/* Validates the placement constraints between groups. */
+void config_validate_constraints(struct config_tree *t, const struct config *c);
+/* Reports each entry of `names` that is not a group. `word` is the setting of `g` that lists the names. */
+void config_validate_group_names(struct config_tree *t, const struct config *c, const struct config_group *g,
+                                 const char *word, char *const *names);
+/* Returns the position of the setting `word` in the group, or of the group if the setting is absent. */
+struct config_location config_setting_location(const struct config_tree *t, const struct config_group *g,
+                                               const char *word);
+/* Returns true if the two groups have a node in common. */
+bool config_groups_share_node(const struct config_group *a, const struct config_group *b);
+
+typedef void fence_error_fn(void *user, const struct config_fence *f, const char *text);
+
+/* Checks which machines the fence devices would act on, and calls `on_error` for each error. Besides
+ * validation, havend calls this function at run time: after an upgrade it may be running with a file that has
+ * these errors, because an earlier release accepted the file. */
+void config_find_fence_target_errors(const struct config *c, fence_error_fn *on_error, void *user);
+/* Validates that fencing a node stops that node, and no other. */
+void config_validate_fence_targets(struct config_tree *t, const struct config *c);
+
+/* Validates watches and alerts against each other and against the rest of the configuration. */
+void config_validate_watches(struct config_tree *t, const struct config *c);
+
+/* Validates the link-layer settings of virtual IPs. */
+void config_validate_vip_link_layer(struct config_tree *t, const struct config *c);
+
+/* Validates the resources that are announced by BGP. */
+void config_validate_bgp(struct config_tree *t, const struct config *c);
+
+/* Maximum number of real servers per virtual service with backend = nft, including the fallback server. This
+ * is one less than the number of slots over which resource/director/nft/slots.h distributes the
+ * connections. */
+#define NFT_SERVERS_MAX        1023
+#define NFT_HASHED_SERVERS_MAX 508 /* The lower maximum for the hashing schedulers sh and mh. */
+
+/* Validates the load balancing configuration. */
+void config_validate_directors(struct config_tree *t, const struct config *c);
+
+/* Validates DRBD resources and the file systems on them. */
+void config_validate_drbd(struct config_tree *t, const struct config *c);
+
+/* Validates file systems on shared disks. Rejects configurations that could mount a file system on two nodes
+ * at once, and warns about those that prevent an automatic failover. */
+void config_validate_filesystems(struct config_tree *t, const struct config *c);
+
+/* Validates GlusterFS volumes, in particular that they are safe from split brain. */
+void config_validate_gluster(struct config_tree *t, const struct config *c);
+
+/* Validates mirrored directories: rejects unsuitable directories, and mirrors that conflict with other
+ * resources. */
+void config_validate_mirrors(struct config_tree *t, const struct config *c);
+
+/* Finds mount points that would hide the directories of other resources on the same node. */
+void config_validate_mount_points(struct config_tree *t, const struct config *c);
+
+/* Validates replicated databases and DRBD resources. Rejects configurations that cannot give the replication
+ * guarantees, and warns if the guarantees are weaker than the user may expect. */
+void config_validate_replication(struct config_tree *t, const struct config *c);
+
+/* Validates the setting `runs-in`, which names the resource in which an OCF resource runs. */
+void config_validate_runs_in(struct config_tree *t, const struct config *c);
+/* Returns true if the `runs-in` setting of `r` names `host`. */
+bool config_resource_runs_in(const struct config_resource *r, const struct config_resource *host);

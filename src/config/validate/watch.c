@@ -1,6 +1,5 @@
 /* Finds unknown names, circular dependencies and contradictory settings in watches and alerts. Called by
  * config_validate(). */
-#include "config/validate/watch.h"
 
 #include "base/text.h"
 #include "config/parser/argv.h"

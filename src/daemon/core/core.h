@@ -346,7 +346,7 @@ void core_health_set_read_source(struct core *core, int group, enum read_source 
 
 /* Determines for each group with a `reads` setting how suitable this node is (enum read_source), and
  * records the result. Called after a report from a database and after a reload. Defined in
- * group/read_source.c. */
+ * group/replication.c. */
 void core_update_read_sources(struct core *core);
 
 /* group/notify.c */
@@ -430,7 +430,7 @@ void core_group_uptime_update(struct core *core);
  * unknown. */
 int64_t core_group_start_time(const struct core *core, int group, int node, struct epoch epoch);
 
-/* group/maintenance_reason.c */
+/* group/maintenance.c */
 /* Records who has turned maintenance on or off from this node, and why. The record is replicated to all
  * nodes. */
 void core_maintenance_record_reason(struct core *core, const struct request *c);
@@ -575,13 +575,6 @@ int core_control_socket_open(struct core *core);
  * commands. */
 void core_control_socket_reload(struct core *core);
 void core_control_socket_close(struct core *core);
-
-/* config/ldirectord_diff.c */
-struct loaded_config;
-/* Returns whether any ldirectord configuration file of a load balancer (`director` resource) has changed, and
- * prints one line for each change to `to`. Sets *ret_wrong, and prints the reason, if a file is unusable. */
-bool core_diff_ldirectord_files(const struct core *core, const struct loaded_config *fresh, FILE *to,
-                                bool *ret_wrong);
 
 /* control/access.c */
 void core_access_open(struct core *core);

@@ -2,10 +2,14 @@
  * clients, and raises alerts. */
 #include "daemon/core/core.h"
 
+#include "base/file.h"
 #include "base/log.h"
-#include "daemon/core/status/pressure.h"
+#include "base/path.h"
 
+#include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 /* Returns the alert (a bit of enum alert_event) that this node must raise for the event, or 0 for none. Some
  * events, such as a node failure, are observed by every node. Only the leader raises the alert for those, to
@@ -78,6 +82,44 @@ static bool is_timeout_related(enum log_event_type kind)
 {
         return kind == EVENT_PAUSED || kind == EVENT_LEASE_LOST || kind == EVENT_NODE_DOWN ||
                kind == EVENT_QUORUM_LOST || kind == EVENT_LINK;
+}
+
+/* Describes how much this machine was recently stalled by a lack of CPU, I/O or memory. The description is
+ * added to events about timeouts, to help distinguish an overloaded node from a failed one.
+ *
+ * The source is the kernel's pressure stall information (Documentation/accounting/psi.rst). */
+
+/* Pressure below this percentage is normal on a busy machine, and is not mentioned. */
+#define REPORT_THRESHOLD_PERCENT 10.0
+
+/* Returns the percentage of the last ten seconds in which some task was waiting for the resource, or 0 if it
+ * is unknown. */
+static double read_pressure_avg10(const char *resource)
+{
+        char text[512];
+
+        (void)file_read_text(PATH_FORMAT("/proc/pressure/%s", resource), text, sizeof(text));
+        const char *avg10 = strstr(text, "avg10=");
+        return avg10 ? strtod(avg10 + strlen("avg10="), NULL) : 0;
+}
+
+/* Stores a string such as " (resource pressure on this node: cpu 23%, io 14% of the last 10 s)". Stores "" if
+ * the pressure is low or the kernel does not report it. */
+static void pressure_describe(char *text, size_t size)
+{
+        static const char *const resources[] = {"cpu", "io", "memory"};
+        size_t n = 0;
+
+        text[0] = '\0';
+        for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
+                double percent = read_pressure_avg10(resources[i]);
+                if (percent < REPORT_THRESHOLD_PERCENT || n >= size)
+                        continue;
+                n += (size_t)snprintf(text + n, size - n, "%s%s %.0f%%",
+                                      n ? ", " : " (resource pressure on this node: ", resources[i], percent);
+        }
+        if (n > 0 && n < size)
+                snprintf(text + n, size - n, " of the last 10 s)");
 }
 
 void core_log_cluster_event(struct core *core, const struct cluster_log_entry *note)

@@ -13,11 +13,12 @@
  * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
 #include "base/child/sandbox.h"
 #include "monitor/alert/helper_internal.h"
-#include "monitor/alert/system_log.h"
 
+#include "base/cleanup.h"
 #include "base/compat/curl_compat.h"
 #include "base/file.h"
 #include "base/json.h"
+#include "base/net/socket.h"
 #include "base/redact.h"
 #include "base/secret.h"
 #include "base/system/privilege.h"
@@ -31,7 +32,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -225,6 +228,91 @@ static int call_webhook(struct alert_message *m)
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
                words ? text_sanitize(redact_secrets(answer.excerpt)) : "");
         return is_permanent_http_error(status) ? ALERT_EXIT_REJECTED : ALERT_EXIT_RETRY_LATER;
+}
+
+/* Writes an entry to the system log and reports whether it was accepted.
+ *
+ * The entry goes to the systemd journal with searchable fields (https://systemd.io/JOURNAL_NATIVE_PROTOCOL),
+ * or to syslog if that fails. sd_journal_send(3) and syslog(3) are not used, because they report no error
+ * when no log daemon is listening. */
+
+#define JOURNAL_SOCKET_PATH "/run/systemd/journal/socket"
+#define SYSLOG_SOCKET_PATH  "/dev/log"
+
+/* Sends a datagram to the socket at `path`. If `bytes` is NULL, only checks that the socket has a
+ * receiver. */
+static int send_datagram(const char *path, const char *bytes, size_t n)
+{
+        auto_close int fd = socket_connect_unix(path, SOCK_DGRAM, SPAN_ZERO);
+
+        if (fd < 0)
+                return fd;
+        return bytes && send(fd, bytes, n, MSG_NOSIGNAL) == -1 ? -errno : 0;
+}
+
+/* Writes one journal field. Control characters become spaces, because a line break in the value would begin
+ * another field. */
+static void write_journal_field(FILE *to, const char *name, const char *value)
+{
+        fprintf(to, "%s=", name);
+        for (; *value != '\0'; value++)
+                fputc(iscntrl((unsigned char)*value) ? ' ' : *value, to);
+        fputc('\n', to);
+}
+
+static int log_to_journal(const char *program, int priority, const char *text, const char *const *fields)
+{
+        char number[16], facility[16], *bytes = NULL;
+        size_t n;
+        FILE *to = open_memstream(&bytes, &n);
+
+        if (to == NULL)
+                return -ENOMEM;
+        snprintf(number, sizeof(number), "%d", priority);
+        snprintf(facility, sizeof(facility), "%d", LOG_FAC(LOG_DAEMON));
+        write_journal_field(to, "MESSAGE", text);
+        write_journal_field(to, "PRIORITY", number);
+        write_journal_field(to, "SYSLOG_FACILITY", facility);
+        write_journal_field(to, "SYSLOG_IDENTIFIER", program);
+        for (; fields[0] != NULL; fields += 2)
+                write_journal_field(to, fields[0], fields[1]);
+        fclose(to);
+        int r = send_datagram(JOURNAL_SOCKET_PATH, bytes, n);
+        free(bytes);
+        return r;
+}
+
+/* Sends a syslog message in the format that glibc uses: RFC 3164 without the host name. */
+static int log_to_syslog(const char *program, int priority, const char *text)
+{
+        char line[1024], when[32];
+        time_t now = time(NULL);
+        struct tm tm;
+        int n;
+
+        strftime(when, sizeof(when), "%b %e %T", localtime_r(&now, &tm));
+        n = snprintf(line, sizeof(line), "<%d>%s %s[%d]: %s", LOG_DAEMON | priority, when, program,
+                     (int)getpid(), text);
+        for (char *c = line; *c != '\0'; c++)
+                if (iscntrl((unsigned char)*c))
+                        *c = ' ';
+        return send_datagram(SYSLOG_SOCKET_PATH, line, n < (int)sizeof(line) ? (size_t)n : sizeof(line) - 1);
+}
+
+/* Logs `text` under the identifier `program`, with a syslog(3) `priority`. `fields` is a NULL-terminated list
+ * of alternating names and values, which only the journal receives. Returns 0 or a negative errno. */
+static int system_log_write(const char *program, int priority, const char *text, const char *const *fields)
+{
+        int r = log_to_journal(program, priority, text, fields);
+
+        return r == 0 ? 0 : log_to_syslog(program, priority, text);
+}
+
+/* Checks that the journal or syslog is listening, without writing anything. Returns 0 or a negative errno. */
+static int system_log_probe(void)
+{
+        return send_datagram(JOURNAL_SOCKET_PATH, NULL, 0) == 0 ? 0
+                                                                : send_datagram(SYSLOG_SOCKET_PATH, NULL, 0);
 }
 
 /* --- System log --- */

@@ -40,6 +40,3 @@ const char *alert_format_url_origin(const char *url, char text[static URL_ORIGIN
 
 /* Sends the mail, or probes the mail server if `m->probe` is set. Returns the exit status. */
 int mail_send(struct alert_message *m);
-/* Checks that the server accepts the sender and the recipients, using the connection that libcurl has already
- * opened. Returns the exit status. */
-int mail_probe_envelope(const struct alert_message *m, const char *from);

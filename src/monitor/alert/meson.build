@@ -7,7 +7,7 @@ alert = declare_dependency(link_with: alert_lib, dependencies: [base, config, pr
 
 # A separate program, because it connects to mail servers and webhooks and needs libcurl.
 helpers += {'haven-alert': {
-  'sources': files('alert_main.c', 'mail_format.c', 'mail_probe.c', 'mail_send.c', 'system_log.c'),
+  'sources': files('alert_main.c', 'mail_format.c', 'mail_send.c'),
   'dependencies': [base, curl, jansson],
   'link_with': sandbox_lib,
 }}

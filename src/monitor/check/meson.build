@@ -23,7 +23,7 @@ helpers += {'haven-checker': {
 
 # Runs one probe of this machine, which may hang.
 helpers += {'haven-look': {
-  'sources': files('helpers/local_probe.c', 'helpers/unit_probe.c'),
+  'sources': files('helpers/local_probe.c'),
   'dependencies': [systemd_headers, cc.find_library('dl', required: false)],
   'link_with': base_lib,
 }}
@@ -43,7 +43,7 @@ endforeach
 
 # The check types that need a library, by plugin: their sources and their dependencies.
 probe_objects = {
-  'curl': [['types/common/curl_loop.c', 'types/http/curl_client.c', 'types/http/digest.c', 'types/http/evaluate.c', 'types/login.c'],
+  'curl': [['types/common/curl_loop.c', 'types/http/curl_client.c', 'types/http/evaluate.c', 'types/login.c'],
            [curl, libcrypto]],
   'dns': [['types/dns.c', 'types/dns_answer.c', 'runner/dns_loop.c', 'runner/host_lookup.c'], [cares, cc.find_library('resolv')]],
   'radius': [['types/radius.c', 'types/radius_packet.c'], [libcrypto]],

@@ -104,11 +104,6 @@ const char *unit_file_state(const char *name);
 /* Returns the words of a service's first ExecStart=, or NULL. */
 json_t *unit_command_line(const char *name);
 
-/* config_words.c */
-/* Adds what a configuration file names to the program's `paths` and `backends`. Overwrites `text`. */
-void program_scan_configuration(struct program *p, char *text);
-void program_add_path(struct program *p, const char *word);
-
 /* config_test.c */
 void inspect_test_configuration(struct inspection *in, const struct program *p);
 /* Returns the NULL-terminated usual locations of the configuration of a well-known program, or NULL. */

@@ -5,7 +5,7 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
-#include "config/validate/fence_targets.h"
+#include "config/validate/validate.h"
 #include "quorum/fence/agent.h"
 
 #include <errno.h>

@@ -1,9 +1,8 @@
 /* Validates the broadcast address, the periodic announcements and the routing table of each virtual IP.
  * Called by config_validate(). */
-#include "config/validate/resource/address.h"
 
 #include "config/resource_type.h"
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 

@@ -1,9 +1,7 @@
 /* Validates `anycast` resources, and the `bgp` settings of virtual IPs. Called by config_validate(). */
-#include "config/validate/resource/bgp.h"
 
 #include "config/resource/mac.h"
 #include "config/resource_type.h"
-#include "config/validate/constraints.h"
 #include "config/validate/validate.h"
 
 /* Returns the name of a setting of the virtual IP that works only on a LAN interface and not on the loopback

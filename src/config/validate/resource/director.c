@@ -1,6 +1,5 @@
 /* Validates directors, their virtual services and their real servers against the limits of IPVS and
  * nftables. */
-#include "config/validate/resource/director.h"
 
 #include "base/text.h"
 #include "config/strict.h"

@@ -1,8 +1,7 @@
 /* Validates the devices, nodes and replication link of each DRBD resource, and its conflicts with other
  * resources. Called by config_validate(). */
-#include "config/validate/resource/drbd.h"
 
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,11 +1,9 @@
 /* Validates each file system, its group, and its conflicts with other file systems. Called by
  * config_validate(). */
-#include "config/validate/resource/filesystem.h"
 
 #include "base/text.h"
 #include "config/strict.h"
-#include "config/validate/constraints.h"
-#include "config/validate/resource/mount_points.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 

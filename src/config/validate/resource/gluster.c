@@ -1,7 +1,6 @@
 /* Validates the nodes, name and paths of each GlusterFS volume. Called by config_validate(). */
-#include "config/validate/resource/gluster.h"
 
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 

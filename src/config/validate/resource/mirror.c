@@ -1,9 +1,8 @@
 /* Validates the directory, nodes and receivers of each mirror. Called by config_validate(). */
-#include "config/validate/resource/mirror.h"
 
 #include "base/path.h"
 #include "base/text.h"
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 

@@ -1,13 +1,12 @@
 /* Collects the mount points and data directories of all resources, and reports those that a mount would hide.
  * Called by config_validate_filesystems(). */
-#include "config/validate/resource/mount_points.h"
 
 #include "base/path.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
 #include "config/resource/mount_point.h"
 #include "config/strict.h"
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <stdlib.h>
 #include <string.h>

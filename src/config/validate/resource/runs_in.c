@@ -1,5 +1,5 @@
 /* Verifies that `runs-in` names exactly one earlier resource of the group. Called by config_validate(). */
-#include "config/validate/resource/runs_in.h"
+#include "config/validate/validate.h"
 
 #include "config/resource_type.h"
 

@@ -1,5 +1,5 @@
 /* Decides whether a reload may change the arbiter, and lets `haven apply` prepare that change
- * (cluster/arbiter/arbiter_change.c). */
+ * (cluster/arbiter/arbiter.c). */
 #include "daemon/core/config/arbiter_change.h"
 
 #include <errno.h>

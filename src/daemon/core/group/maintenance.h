@@ -15,8 +15,3 @@ void core_maintenance_raise_problems(const struct core *core, const struct probl
  * the command that ends it to `text`, and returns true. The same is done for a group on a node that
  * `haven detach` has left without havend. Returns false for any other group. */
 bool core_maintenance_explain(const struct core *core, int group, char *text, size_t size);
-
-/* Appends to `text`, in parentheses, why maintenance mode was turned on, by whom, and how long it still
- * lasts. `type` is "group" or "node". Defined in maintenance_reason.c. */
-void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
-                                    char *text, size_t size);

@@ -63,15 +63,6 @@ void monitoring_publish_changed_services(struct monitoring *w);
 int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark);
 /* Removes an alert suppression (an acknowledgment, a silence or a disabled check) on all nodes. */
 void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about);
-/* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
- * that an outside program sends to haven. This function and the next two are defined in trap_results.c. */
-void monitoring_record_trap(struct monitoring *w, const struct watch_check_id *k,
-                            const struct check_result *result);
-/* Initializes a `trap` check that is starting on this node with the last result that an outside program sent
- * for it, possibly to another node. */
-void monitoring_restore_trap(struct monitoring *w, const struct watch_check_id *k);
-/* Erases the saved results of `trap` checks that are no longer configured from the replicated alert state. */
-void monitoring_prune_traps(struct monitoring *w);
 /* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
  * problem_alerts.c. */
 void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role role);

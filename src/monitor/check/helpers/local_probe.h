@@ -8,6 +8,3 @@ enum probe_exit_status {
         PROBE_EXIT_ERROR = 3,
         PROBE_EXIT_MISMATCH = 4,
 };
-
-/* Checks that the unit is active, and prints its state. A name without a unit type means a service. */
-enum probe_exit_status probe_systemd_unit(const char *name);

@@ -3,7 +3,7 @@
 #include "resource/director/nft/ruleset.h"
 
 #include "base/text.h"
-#include "config/validate/resource/director.h"
+#include "config/validate/validate.h"
 #include "resource/director/nft/object_names.h"
 #include "resource/director/nft/slots.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "config/validate/resource/runs_in.h"
+#include "config/validate/validate.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -4,7 +4,7 @@
  * because the setting `runs-in` declares that the resource cannot outlive the host. */
 #include "resource/engine/group/group_internal.h"
 
-#include "config/validate/resource/runs_in.h"
+#include "config/validate/validate.h"
 
 /* Returns the resource in which `r` runs (its host), or NULL if there is none. During a reload, the resources
  * that are being removed are searched first. If the reload replaces the host, `r` is running in the old host,

@@ -1,7 +1,7 @@
 /* The settings and the descriptor of the resource type `gluster`. See config/resource_type.h. */
 #include "base/text.h"
 #include "config/resource_section.h"
-#include "config/validate/resource/gluster.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "base/text.h"
 #include "config/parser/argv.h"
 #include "config/resource_section.h"
-#include "config/validate/resource/mirror.h"
+#include "config/validate/validate.h"
 
 static const char *const mirror_owner_modes[] = {"number", "name", NULL};
 static const char *const mirror_security_modes[] = {"report", "replicate", NULL};

@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "config/output/secret.h"
-#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 #include <ctype.h>
 #include <stdarg.h>

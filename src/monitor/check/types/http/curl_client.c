@@ -7,12 +7,13 @@
  * that is compressed anyway is used as it is. */
 #include "monitor/check/types/common/curl_loop.h"
 #include "monitor/check/types/common/pattern_cache.h"
-#include "monitor/check/types/http/digest.h"
 #include "monitor/check/types/http/evaluate.h"
 
 #include "base/compat/curl_compat.h"
+#include "monitor/check/probe.h"
 
 #include <errno.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,6 +46,49 @@ static void probe_free(struct probe *p)
         EVP_MD_CTX_free(p->digest);
         free(p->body);
         free(p);
+}
+
+/* Computes the MD5 or SHA-256 digest of an HTTP body with OpenSSL, for the libcurl client in
+ * haven-checker. */
+
+#define MD5_DIGITS 32
+
+/* Creates a digest context. The algorithm is MD5 if the digest `expected` has 32 hex digits, and SHA-256
+ * otherwise. Free the context with EVP_MD_CTX_free(). Returns 0, -ENOMEM, or -ENOTSUP if OpenSSL does not
+ * permit the algorithm, as with MD5 in FIPS mode. */
+static int http_digest_begin(const char *expected, EVP_MD_CTX **ret_context)
+{
+        EVP_MD_CTX *context = EVP_MD_CTX_new();
+
+        if (!context)
+                return -ENOMEM;
+        if (EVP_DigestInit_ex(context, strlen(expected) == MD5_DIGITS ? EVP_md5() : EVP_sha256(), NULL) !=
+            1) {
+                EVP_MD_CTX_free(context);
+                return -ENOTSUP;
+        }
+        *ret_context = context;
+        return 0;
+}
+
+/* Turns `result` into a failure unless the body has the expected digest. */
+static void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct probe_result *result)
+{
+        unsigned char bytes[EVP_MAX_MD_SIZE];
+        char text[2 * EVP_MAX_MD_SIZE + 1] = "";
+        unsigned size = 0;
+
+        if (EVP_DigestFinal_ex(context, bytes, &size) != 1) {
+                *result = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOTSUP};
+                return;
+        }
+        for (size_t i = 0; i < size; i++)
+                snprintf(text + 2 * i, 3, "%02x", bytes[i]);
+        if (strcmp(text, expected) == 0)
+                return;
+        *result = (struct probe_result){.reason = REASON_MISMATCH};
+        probe_set_message(result, "the digest of the body is %s, which differs from the 'digest' setting",
+                          text);
 }
 
 static void check_response_against_settings(struct probe *p, struct probe_result *e)
