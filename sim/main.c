@@ -97,13 +97,14 @@ static void print_failure(const struct options *o, uint64_t seed, const struct s
         free(description);
 }
 
-static void run_schedules_of_job(const struct options *o, int job, struct sim_stats *t)
+static void run_schedules_of_job(const struct options *o, int job, struct sim_stats *stats)
 {
         for (uint64_t seed = o->first_seed + (uint64_t)job;
-             seed <= o->last_seed && !stop_requested && !(o->stop && t->failed); seed += (uint64_t)o->jobs) {
+             seed <= o->last_seed && !stop_requested && !(o->stop && stats->failed);
+             seed += (uint64_t)o->jobs) {
                 struct schedule_result r = schedule_run(&o->schedule, seed, o->trace ? stdout : NULL);
-                sim_stats_add(t, &r);
-                if (r.failed && t->failed <= 3) {
+                sim_stats_add(stats, &r);
+                if (r.failed && stats->failed <= 3) {
                         print_failure(o, seed, &r);
                 } else if (r.failed) {
                         printf("seed %llu (%u nodes, arbiter %s): %s\n", (unsigned long long)seed, r.nodes,
@@ -136,8 +137,8 @@ static int run_job(int fd, const void *user)
 static bool run_jobs(const struct options *o, struct sim_stats *all)
 {
         int fd[JOBS_MAX] = {0}, status;
-        struct sim_stats *t = calloc(1, sizeof(*t));
-        bool ok = t != NULL;
+        struct sim_stats *stats = calloc(1, sizeof(*stats));
+        bool ok = stats != NULL;
 
         fflush(stdout);
         for (int job = 0; job < o->jobs && ok; job++) {
@@ -145,39 +146,39 @@ static bool run_jobs(const struct options *o, struct sim_stats *all)
                 ok = fd[job] >= 0;
         }
         for (int job = 0; job < o->jobs && ok; job++) {
-                ok = io_recv_all(fd[job], t, sizeof(*t)) == 0;
+                ok = io_recv_all(fd[job], stats, sizeof(*stats)) == 0;
                 if (ok)
-                        sim_stats_merge(all, t);
+                        sim_stats_merge(all, stats);
         }
         for (pid_t job; (job = wait(&status)) > 0 || errno == EINTR;)
                 ok &= job == -1 || (WIFEXITED(status) && WEXITSTATUS(status) == 0);
-        free(t);
+        free(stats);
         return ok;
 }
 
 static int run_schedules(const struct options *o)
 {
-        struct sim_stats *t = calloc(1, sizeof(*t));
+        struct sim_stats *stats = calloc(1, sizeof(*stats));
         struct timespec from, to;
         bool ok = true;
 
-        if (!t)
+        if (!stats)
                 return 2;
         clock_gettime(CLOCK_MONOTONIC, &from);
         if (o->jobs == 1)
-                run_schedules_of_job(o, 0, t);
+                run_schedules_of_job(o, 0, stats);
         else
-                ok = run_jobs(o, t);
+                ok = run_jobs(o, stats);
         clock_gettime(CLOCK_MONOTONIC, &to);
-        sim_stats_print(t, o->first_seed,
+        sim_stats_print(stats, o->first_seed,
                         (double)(to.tv_sec - from.tv_sec) + (double)(to.tv_nsec - from.tv_nsec) / 1e9,
                         stdout);
         if (o->schedule.jitter)
-                sim_stats_print_jitter(t, stdout);
+                sim_stats_print_jitter(stats, stdout);
         if (!ok)
                 fprintf(stderr, "haven-sim: a job ended before its time\n");
-        bool failed = t->failed > 0 || !ok;
-        free(t);
+        bool failed = stats->failed > 0 || !ok;
+        free(stats);
         return failed;
 }
 

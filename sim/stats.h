@@ -17,11 +17,11 @@ struct sim_stats {
         uint32_t failover_histogram[FAILOVER_HISTOGRAM_BINS];
 };
 
-void sim_stats_add(struct sim_stats *t, const struct schedule_result *r);
-void sim_stats_merge(struct sim_stats *t, const struct sim_stats *other);
-void sim_stats_print(const struct sim_stats *t, uint64_t first_seed, double wall_s, FILE *out);
+void sim_stats_add(struct sim_stats *stats, const struct schedule_result *r);
+void sim_stats_merge(struct sim_stats *stats, const struct sim_stats *other);
+void sim_stats_print(const struct sim_stats *stats, uint64_t first_seed, double wall_s, FILE *out);
 /* Prints the unnecessary failovers and outages that occurred only because processes woke up late
  * (--jitter). */
-void sim_stats_print_jitter(const struct sim_stats *t, FILE *out);
+void sim_stats_print_jitter(const struct sim_stats *stats, FILE *out);
 /* Prints the last lines of a trace, up to and including its first violation. */
 void sim_print_trace_tail(const char *description, FILE *out);

@@ -38,7 +38,7 @@ struct arbiter_model {
         /* Handles an event that the model has scheduled. If h->incarnation differs from
          * machine[node].incarnation, the haven-core process for which the event was scheduled has exited.
          * h->data is freed afterwards, unless the model takes ownership and sets it to NULL. */
-        void (*on_event)(struct world *w, void *self, struct sim_event *h);
+        void (*on_event)(struct world *w, void *self, struct sim_event *event);
         /* Called after each event that a node's state machine has processed, once shared memory has been
          * updated. This is for an arbiter that observes the nodes without being asked. May be NULL. */
         void (*on_step)(struct world *w, void *self, uint8_t node);
@@ -102,7 +102,8 @@ struct arbiter_network_path {
 bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *path, uint8_t node,
                             bool there, void *data);
 /* Delivers the arbiter's reply to the node's core. `asked` is the time of the request on the node's clock. */
-void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *a, instant asked);
+void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *reply,
+                                 instant asked);
 
 /* --- Called when the world is created and destroyed --- */
 

@@ -56,150 +56,151 @@ enum replica_data_state sim_db_probe_data_state(const struct sim_database *e)
                        : REPLICA_DATA_STALE;
 }
 
-static void trace_database(const struct world *w, const struct sim_database *e, const char *what)
+static void trace_database(const struct world *w, const struct sim_database *db, const char *what)
 {
         if (w->config.trace)
                 fprintf(w->config.trace,
                         "[%10.3f] %s: the database of group%u %s (at %u.%u, epoch %u.%u, waits %llx)\n",
-                        (double)w->now / 1000, world_node_name(w, e->node), e->all->group, what,
-                        e->data.position.timeline, e->data.position.offset, e->epoch.term, e->epoch.n,
-                        (unsigned long long)e->awaited);
+                        (double)w->now / 1000, world_node_name(w, db->node), db->all->group, what,
+                        db->data.position.timeline, db->data.position.offset, db->epoch.term, db->epoch.n,
+                        (unsigned long long)db->awaited);
 }
 
 /* --- The primary --- */
 
-static void set_awaited_replicas(struct sim_database *e, uint64_t nodes)
+static void set_awaited_replicas(struct sim_database *db, uint64_t nodes)
 {
-        for (uint64_t new = nodes & ~e->awaited; new; new &= new - 1)
-                e->catch_up_offset[__builtin_ctzll(new)] = e->data.position.offset;
-        e->awaited = nodes;
+        for (uint64_t new = nodes & ~db->awaited; new; new &= new - 1)
+                db->catch_up_offset[__builtin_ctzll(new)] = db->data.position.offset;
+        db->awaited = nodes;
 }
 
-static bool is_replica_responsive(const struct world *w, const struct sim_database *e, uint8_t node)
+static bool is_replica_responsive(const struct world *w, const struct sim_database *db, uint8_t node)
 {
-        return w->now - e->last_confirmed_at[node] < REPLICA_RESPONSE_TIMEOUT_US;
+        return w->now - db->last_confirmed_at[node] < REPLICA_RESPONSE_TIMEOUT_US;
 }
 
-static uint32_t confirmed_position(const struct sim_database *e, uint8_t node)
+static uint32_t confirmed_position(const struct sim_database *db, uint8_t node)
 {
-        struct timeline_position p = e->confirmed[node];
+        struct timeline_position p = db->confirmed[node];
 
-        return e->last_confirmed_at[node] && timeline_contains(&e->all->history, e->data.position, p)
+        return db->last_confirmed_at[node] && timeline_contains(&db->all->history, db->data.position, p)
                        ? p.offset
                        : 0;
 }
 
 /* Updates the replicas that must confirm a write before the primary acknowledges it. A replica in `may_join`
  * is added once it has nearly caught up, and stays until the core removes it. */
-static void update_awaited_replicas(struct world *w, struct sim_database *e)
+static void update_awaited_replicas(struct world *w, struct sim_database *db)
 {
-        uint64_t nodes = e->applied.wait & ~e->applied.may_join;
+        uint64_t nodes = db->applied.wait & ~db->applied.may_join;
 
-        for (uint64_t left = e->applied.wait & e->applied.may_join; left; left &= left - 1) {
+        for (uint64_t left = db->applied.wait & db->applied.may_join; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                if (e->awaited & node_bit(node) ||
-                    (is_replica_responsive(w, e, node) &&
-                     confirmed_position(e, node) + REPLICA_JOIN_LAG_MAX_WRITES >= e->data.position.offset))
+                if (db->awaited & node_bit(node) ||
+                    (is_replica_responsive(w, db, node) &&
+                     confirmed_position(db, node) + REPLICA_JOIN_LAG_MAX_WRITES >= db->data.position.offset))
                         nodes |= node_bit(node);
         }
-        world_check_awaited_replicas(w, e->node, nodes);
-        set_awaited_replicas(e, nodes);
+        world_check_awaited_replicas(w, db->node, nodes);
+        set_awaited_replicas(db, nodes);
 }
 
-static void simulate_writes(struct world *w, struct sim_database *e)
+static void simulate_writes(struct world *w, struct sim_database *db)
 {
-        uint32_t kept = e->data.position.offset + world_random(w, 4);
+        uint32_t kept = db->data.position.offset + world_random(w, 4);
 
-        e->data.position.offset = kept;
-        for (uint64_t left = e->awaited; left; left &= left - 1) {
-                uint32_t theirs = confirmed_position(e, (uint8_t)__builtin_ctzll(left));
+        db->data.position.offset = kept;
+        for (uint64_t left = db->awaited; left; left &= left - 1) {
+                uint32_t theirs = confirmed_position(db, (uint8_t)__builtin_ctzll(left));
                 kept = theirs < kept ? theirs : kept;
         }
-        if (kept > e->acknowledged && (e->awaited || !e->applied.strict))
-                sim_db_acknowledge_write(w, e, kept);
+        if (kept > db->acknowledged && (db->awaited || !db->applied.strict))
+                sim_db_acknowledge_write(w, db, kept);
 }
 
-static void stop_primary(struct world *w, struct sim_database *e, const char *why)
+static void stop_primary(struct world *w, struct sim_database *db, const char *why)
 {
-        if (!e->is_primary)
+        if (!db->is_primary)
                 return;
-        trace_database(w, e, why);
-        e->is_primary = false;
-        e->ended_epoch = e->epoch;
-        e->awaited = 0;
-        e->session++;
+        trace_database(w, db, why);
+        db->is_primary = false;
+        db->ended_epoch = db->epoch;
+        db->awaited = 0;
+        db->session++;
 }
 
-static void write_data_marker(struct sim_database *e)
+static void write_data_marker(struct sim_database *db)
 {
-        e->data.marker = e->recorded_marker = (struct data_marker){true, e->applied.epoch, e->applied.serial};
-        e->recorded_position = e->data.position;
+        db->data.marker = db->recorded_marker =
+                (struct data_marker){true, db->applied.epoch, db->applied.serial};
+        db->recorded_position = db->data.position;
 }
 
 /* Makes this database the primary. Returns false if the epoch has already ended here, or if the data is not
  * eligible for a promotion. */
-static bool promote_to_primary(struct world *w, struct sim_database *e)
+static bool promote_to_primary(struct world *w, struct sim_database *db)
 {
-        if (epoch_compare(e->applied_epoch, e->ended_epoch) <= 0 ||
-            (e->applied.initial_data == INITIAL_DATA_MARKED &&
-             sim_db_probe_data_state(e) != REPLICA_DATA_MARKED))
+        if (epoch_compare(db->applied_epoch, db->ended_epoch) <= 0 ||
+            (db->applied.initial_data == INITIAL_DATA_MARKED &&
+             sim_db_probe_data_state(db) != REPLICA_DATA_MARKED))
                 return false;
-        if (!e->data.exists && e->applied.initial_data == INITIAL_DATA_EMPTY && e->recorded_marker.exists)
+        if (!db->data.exists && db->applied.initial_data == INITIAL_DATA_EMPTY && db->recorded_marker.exists)
                 return false;
-        e->data.exists = true;
+        db->data.exists = true;
         /* Mark the data as belonging to the cluster before accepting any write. Otherwise a new, empty
          * database could later replace this one. */
-        if (e->applied.may_mark)
-                write_data_marker(e);
-        memset(e->last_confirmed_at, 0, sizeof(e->last_confirmed_at));
-        e->awaited = 0;
+        if (db->applied.may_mark)
+                write_data_marker(db);
+        memset(db->last_confirmed_at, 0, sizeof(db->last_confirmed_at));
+        db->awaited = 0;
         /* Even the first write must wait for the synchronous replicas (replication rule K4). */
-        update_awaited_replicas(w, e);
-        e->epoch = e->applied_epoch;
-        e->acknowledged = e->data.position.offset;
-        sim_db_check_promotion(w, e);
-        timeline_fork(&e->all->history, &e->data.position);
-        e->is_primary = true;
-        trace_database(w, e, "leads");
+        update_awaited_replicas(w, db);
+        db->epoch = db->applied_epoch;
+        db->acknowledged = db->data.position.offset;
+        sim_db_check_promotion(w, db);
+        timeline_fork(&db->all->history, &db->data.position);
+        db->is_primary = true;
+        trace_database(w, db, "leads");
         return true;
 }
 
-static struct sim_group_state *get_group_state(const struct world *w, const struct sim_database *e)
+static struct sim_group_state *get_group_state(const struct world *w, const struct sim_database *db)
 {
-        return &w->machine[e->node].held[e->all->group];
+        return &w->machine[db->node].held[db->all->group];
 }
 
-static void report_group_result(struct world *w, const struct sim_database *e, enum cluster_event_type kind,
+static void report_group_result(struct world *w, const struct sim_database *db, enum cluster_event_type kind,
                                 span more)
 {
         world_schedule_event(w, span_add(more, span_us(world_random(w, 2000))),
                              (struct sim_event){.type = SIM_EV_GROUP_RESULT,
-                                                .node = e->node,
-                                                .incarnation = get_group_state(w, e)->job,
-                                                .serial = (uint32_t)w->machine[e->node].incarnation,
-                                                .group = e->all->group,
-                                                .epoch = get_group_state(w, e)->epoch,
+                                                .node = db->node,
+                                                .incarnation = get_group_state(w, db)->job,
+                                                .serial = (uint32_t)w->machine[db->node].incarnation,
+                                                .group = db->all->group,
+                                                .epoch = get_group_state(w, db)->epoch,
                                                 .result = kind});
 }
 
 /* Promotes the database, and reports the outcome to haven-core as the result of starting the group. The group
  * counts as started only when all its resources have started, so the database may accept writes long before
  * that. */
-static void try_promotion(struct world *w, struct sim_database *e)
+static void try_promotion(struct world *w, struct sim_database *db)
 {
         /* the engine is still the primary under an earlier epoch */
-        if (e->is_primary && !epoch_equal(e->epoch, e->applied_epoch)) {
-                stop_primary(w, e, "stops as primary because the epoch has changed");
-                e->busy_until = w->now + world_random(w, 20000);
+        if (db->is_primary && !epoch_equal(db->epoch, db->applied_epoch)) {
+                stop_primary(w, db, "stops as primary because the epoch has changed");
+                db->busy_until = w->now + world_random(w, 20000);
         }
-        bool leads = e->is_primary || (w->now >= e->busy_until && promote_to_primary(w, e));
-        if (e->start_reported || (!leads && w->now < e->busy_until))
+        bool leads = db->is_primary || (w->now >= db->busy_until && promote_to_primary(w, db));
+        if (db->start_reported || (!leads && w->now < db->busy_until))
                 return;
-        e->start_reported = true;
+        db->start_reported = true;
         if (leads)
-                report_group_result(w, e, CLUSTER_EV_STARTED, w->machine[e->node].faults.start_delay);
+                report_group_result(w, db, CLUSTER_EV_STARTED, w->machine[db->node].faults.start_delay);
         else
-                report_group_result(w, e, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
+                report_group_result(w, db, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
 }
 
 /* --- A replica --- */
@@ -215,23 +216,23 @@ static bool is_off_or_paused(const struct machine *m)
         return !m->powered || (m->paused && m->supervisor_paused);
 }
 
-static bool is_fetching(const struct sim_database *e)
+static bool is_fetching(const struct sim_database *db)
 {
-        return !e->applied_primary && e->applied.revision && e->applied.source != NODE_NONE;
+        return !db->applied_primary && db->applied.revision && db->applied.source != NODE_NONE;
 }
 
 /* Returns whether the position can be compared with that of another replica (replication rule K14). */
-static bool is_settled(const struct world *w, const struct sim_database *e)
+static bool is_settled(const struct world *w, const struct sim_database *db)
 {
-        if (e->is_primary || e->applied_primary || e->applied.upstream != NODE_NONE || !e->data.exists ||
-            w->now < e->busy_until)
+        if (db->is_primary || db->applied_primary || db->applied.upstream != NODE_NONE || !db->data.exists ||
+            w->now < db->busy_until)
                 return false;
-        if (!is_fetching(e))
+        if (!is_fetching(db))
                 return true;
-        const struct sim_database *source = &e->all->database[e->applied.source];
+        const struct sim_database *source = &db->all->database[db->applied.source];
         return !is_off_or_paused(&w->machine[source->node]) &&
-               is_reachable(w, e->all, e->node, source->node) && source->data.exists &&
-               timeline_contains(&e->all->history, source->data.position, e->data.position);
+               is_reachable(w, db->all, db->node, source->node) && source->data.exists &&
+               timeline_contains(&db->all->history, source->data.position, db->data.position);
 }
 
 /* `owner` is the primary, or the replica from which this one fetches its missing writes. */
@@ -280,60 +281,60 @@ static void replicate_from_primary(struct world *w, struct sim_database *e, uint
 
 void sim_db_on_replica_confirmation(struct world *w, const struct sim_event *h)
 {
-        struct sim_database *e = get_database(w, h->group, h->node);
+        struct sim_database *db = get_database(w, h->group, h->node);
 
-        if (!e->is_primary || !is_reachable(w, e->all, h->node, h->from) ||
-            h->serial < e->session_of[h->from])
+        if (!db->is_primary || !is_reachable(w, db->all, h->node, h->from) ||
+            h->serial < db->session_of[h->from])
                 return;
-        e->session_of[h->from] = h->serial;
-        e->confirmed[h->from] = (struct timeline_position){h->epoch.term, h->epoch.n};
-        e->last_confirmed_at[h->from] = w->now;
+        db->session_of[h->from] = h->serial;
+        db->confirmed[h->from] = (struct timeline_position){h->epoch.term, h->epoch.n};
+        db->last_confirmed_at[h->from] = w->now;
 }
 
 /* --- haven-data, between the core and the engine --- */
 
-static void send_replication_instructions(struct world *w, const struct machine *m, struct sim_database *e)
+static void send_replication_instructions(struct world *w, const struct machine *m, struct sim_database *db)
 {
-        if (machine_group_index(w, m, e->all->group) < 0)
+        if (machine_group_index(w, m, db->all->group) < 0)
                 return;
-        struct replication_instructions now = cluster_replication_instructions(m->cluster, e->all->group);
-        if (e->sent_incarnation == m->incarnation && e->sent.revision == now.revision &&
-            e->sent_primary == e->wants_primary && epoch_equal(e->sent_epoch, e->wanted_epoch))
+        struct replication_instructions now = cluster_replication_instructions(m->cluster, db->all->group);
+        if (db->sent_incarnation == m->incarnation && db->sent.revision == now.revision &&
+            db->sent_primary == db->wants_primary && epoch_equal(db->sent_epoch, db->wanted_epoch))
                 return;
-        if (e->arrives_at <= w->now)
-                e->arrives_at = w->now + world_random(w, max_ipc_delay_us(w));
-        e->sent = now;
-        e->sent_incarnation = m->incarnation;
-        e->sent_primary = e->wants_primary;
-        e->sent_epoch = e->wanted_epoch;
+        if (db->arrives_at <= w->now)
+                db->arrives_at = w->now + world_random(w, max_ipc_delay_us(w));
+        db->sent = now;
+        db->sent_incarnation = m->incarnation;
+        db->sent_primary = db->wants_primary;
+        db->sent_epoch = db->wanted_epoch;
 }
 
 void sim_db_send_instructions(struct world *w, struct machine *m)
 {
-        for (struct sim_database *e = NULL; (e = next_database(w, machine_index(w, m), e)) != NULL;)
-                send_replication_instructions(w, m, e);
+        for (struct sim_database *db = NULL; (db = next_database(w, machine_index(w, m), db)) != NULL;)
+                send_replication_instructions(w, m, db);
 }
 
-static void apply_replication_instructions(struct world *w, const struct machine *m, struct sim_database *e)
+static void apply_replication_instructions(struct world *w, const struct machine *m, struct sim_database *db)
 {
-        if (!m->core_up || e->sent_incarnation != m->incarnation || w->now < e->arrives_at)
+        if (!m->core_up || db->sent_incarnation != m->incarnation || w->now < db->arrives_at)
                 return; /* the previous instructions stay in effect */
-        if (e->applied_primary && !e->sent_primary)
-                e->busy_until = w->now + world_random(w, 30000);
+        if (db->applied_primary && !db->sent_primary)
+                db->busy_until = w->now + world_random(w, 30000);
         /* Record the write position that each joining replica must reach to become synchronous. Every attempt
          * to join needs a new position, even if the primary was already waiting for that replica (replication
          * rule K1). */
-        for (uint64_t new = e->sent.may_join & ~e->applied.may_join; new; new &= new - 1)
-                e->catch_up_offset[__builtin_ctzll(new)] = e->data.position.offset;
-        e->applied = e->sent;
-        e->applied_primary = e->sent_primary;
-        e->applied_epoch = e->sent_epoch;
-        e->applied_incarnation = e->sent_incarnation;
-        if (!e->applied_primary)
-                stop_primary(w, e, "is demoted");
-        if (e->applied.may_mark && e->data.exists && (e->is_primary || !e->applied_primary)) {
-                write_data_marker(e);
-                sim_db_check_sync_set(w, e->all);
+        for (uint64_t new = db->sent.may_join & ~db->applied.may_join; new; new &= new - 1)
+                db->catch_up_offset[__builtin_ctzll(new)] = db->data.position.offset;
+        db->applied = db->sent;
+        db->applied_primary = db->sent_primary;
+        db->applied_epoch = db->sent_epoch;
+        db->applied_incarnation = db->sent_incarnation;
+        if (!db->applied_primary)
+                stop_primary(w, db, "is demoted");
+        if (db->applied.may_mark && db->data.exists && (db->is_primary || !db->applied_primary)) {
+                write_data_marker(db);
+                sim_db_check_sync_set(w, db->all);
         }
 }
 
@@ -343,56 +344,56 @@ static bool reports_equal(const struct primary_report *a, const struct primary_r
                a->responsive == b->responsive;
 }
 
-static void send_status_report_to_core(struct world *w, const struct machine *m, struct sim_database *e)
+static void send_status_report_to_core(struct world *w, const struct machine *m, struct sim_database *db)
 {
         struct database_report *was =
-                &e->report[(e->report_next + DATABASE_REPORT_RING_SIZE - 1) % DATABASE_REPORT_RING_SIZE];
-        struct database_report r = {.state = sim_db_probe_data_state(e),
-                                    .position = e->data.position,
-                                    .is_primary = e->is_primary,
-                                    .epoch = e->epoch};
+                &db->report[(db->report_next + DATABASE_REPORT_RING_SIZE - 1) % DATABASE_REPORT_RING_SIZE];
+        struct database_report r = {.state = sim_db_probe_data_state(db),
+                                    .position = db->data.position,
+                                    .is_primary = db->is_primary,
+                                    .epoch = db->epoch};
 
         if (!m->core_up)
                 return;
-        if (e->probe_incarnation != m->incarnation) {
-                e->probe_incarnation = m->incarnation;
-                e->probed_at = w->now + world_random(w, 300000);
+        if (db->probe_incarnation != m->incarnation) {
+                db->probe_incarnation = m->incarnation;
+                db->probed_at = w->now + world_random(w, 300000);
         }
-        if (w->now < e->probed_at)
+        if (w->now < db->probed_at)
                 return;
         r.incarnation = m->incarnation;
-        r.replicas.revision = e->applied_incarnation == m->incarnation ? e->applied.revision : 0;
-        r.settled_revision = is_settled(w, e) ? r.replicas.revision : 0;
-        r.replicas.awaited = e->awaited;
+        r.replicas.revision = db->applied_incarnation == m->incarnation ? db->applied.revision : 0;
+        r.settled_revision = is_settled(w, db) ? r.replicas.revision : 0;
+        r.replicas.awaited = db->awaited;
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                if (i == e->node || !is_replica_responsive(w, e, i))
+                if (i == db->node || !is_replica_responsive(w, db, i))
                         continue;
                 r.replicas.responsive |= node_bit(i);
-                if (e->awaited & node_bit(i) && confirmed_position(e, i) >= e->catch_up_offset[i])
+                if (db->awaited & node_bit(i) && confirmed_position(db, i) >= db->catch_up_offset[i])
                         r.replicas.caught_up |= node_bit(i);
         }
         bool same = was->incarnation == r.incarnation && was->state == r.state &&
                     was->settled_revision == r.settled_revision && was->is_primary == r.is_primary &&
                     epoch_equal(was->epoch, r.epoch) && reports_equal(&was->replicas, &r.replicas);
-        if (same && w->now - e->report_at < REPORT_INTERVAL_US)
+        if (same && w->now - db->report_at < REPORT_INTERVAL_US)
                 return;
-        e->report_at = w->now;
+        db->report_at = w->now;
         int64_t arrives = w->now + world_random(w, max_ipc_delay_us(w) / 2);
-        e->report_arrives = arrives > e->report_arrives ? arrives : e->report_arrives;
-        e->report[e->report_next % DATABASE_REPORT_RING_SIZE] = r;
-        world_schedule_event(w, span_us(e->report_arrives - w->now),
+        db->report_arrives = arrives > db->report_arrives ? arrives : db->report_arrives;
+        db->report[db->report_next % DATABASE_REPORT_RING_SIZE] = r;
+        world_schedule_event(w, span_us(db->report_arrives - w->now),
                              (struct sim_event){.type = SIM_EV_DB_REPORT,
-                                                .node = e->node,
-                                                .group = e->all->group,
+                                                .node = db->node,
+                                                .group = db->all->group,
                                                 .incarnation = m->incarnation,
-                                                .serial = e->report_next++});
+                                                .serial = db->report_next++});
 }
 
 void sim_db_deliver_status_report(struct world *w, const struct sim_event *h)
 {
         struct machine *m = &w->machine[h->node];
-        const struct sim_database *e = get_database(w, h->group, h->node);
-        struct database_report r = e->report[h->serial % DATABASE_REPORT_RING_SIZE];
+        const struct sim_database *db = get_database(w, h->group, h->node);
+        struct database_report r = db->report[h->serial % DATABASE_REPORT_RING_SIZE];
 
         if (!m->core_up || h->incarnation != m->incarnation || r.incarnation != h->incarnation ||
             machine_group_index(w, m, h->group) < 0)
@@ -418,37 +419,37 @@ void sim_db_deliver_status_report(struct world *w, const struct sim_event *h)
 void sim_db_on_tick(struct world *w, const struct sim_event *h)
 {
         struct machine *m = &w->machine[h->node];
-        struct sim_database *e = get_database(w, h->group, h->node);
+        struct sim_database *db = get_database(w, h->group, h->node);
 
         world_schedule_event(w, span_us(4000 + world_random(w, 16000)), *h);
         if (is_off_or_paused(m))
                 return;
-        apply_replication_instructions(w, m, e);
-        if (e->applied_primary && !e->start_reported && !get_group_state(w, e)->waiting && m->core_up &&
-            w->now >= e->probed_at)
-                try_promotion(w, e);
-        if (e->is_primary) {
-                update_awaited_replicas(w, e);
-                simulate_writes(w, e);
-        } else if (!e->applied_primary && e->applied.upstream != NODE_NONE && e->applied.revision) {
-                replicate_from_primary(w, e, e->applied.upstream);
-        } else if (is_fetching(e)) {
-                replicate_from_primary(w, e, e->applied.source);
+        apply_replication_instructions(w, m, db);
+        if (db->applied_primary && !db->start_reported && !get_group_state(w, db)->waiting && m->core_up &&
+            w->now >= db->probed_at)
+                try_promotion(w, db);
+        if (db->is_primary) {
+                update_awaited_replicas(w, db);
+                simulate_writes(w, db);
+        } else if (!db->applied_primary && db->applied.upstream != NODE_NONE && db->applied.revision) {
+                replicate_from_primary(w, db, db->applied.upstream);
+        } else if (is_fetching(db)) {
+                replicate_from_primary(w, db, db->applied.source);
         }
-        if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED)
-                e->recorded_position = e->data.position;
-        send_status_report_to_core(w, m, e);
+        if (sim_db_probe_data_state(db) == REPLICA_DATA_MARKED)
+                db->recorded_position = db->data.position;
+        send_status_report_to_core(w, m, db);
 }
 
 /* --- Requests from the core --- */
 
 void sim_db_request_promotion(struct world *w, struct machine *m, uint8_t g, struct epoch epoch)
 {
-        struct sim_database *e = get_database(w, g, machine_index(w, m));
+        struct sim_database *db = get_database(w, g, machine_index(w, m));
 
-        e->wants_primary = true;
-        e->wanted_epoch = epoch;
-        e->start_reported = false;
+        db->wants_primary = true;
+        db->wanted_epoch = epoch;
+        db->start_reported = false;
 }
 
 void sim_db_request_demotion(struct world *w, struct machine *m, uint8_t g)
@@ -458,24 +459,24 @@ void sim_db_request_demotion(struct world *w, struct machine *m, uint8_t g)
 
 void sim_db_on_group_stopped(struct world *w, struct machine *m, uint8_t g)
 {
-        struct sim_database *e = get_database(w, g, machine_index(w, m));
+        struct sim_database *db = get_database(w, g, machine_index(w, m));
 
-        e->applied_primary = false;
-        stop_primary(w, e, "has stopped");
+        db->applied_primary = false;
+        stop_primary(w, db, "has stopped");
 }
 
 /* --- Startup and shutdown --- */
 
 void sim_db_power_off(struct world *w, struct machine *m)
 {
-        for (struct sim_database *e = NULL; (e = next_database(w, machine_index(w, m), e)) != NULL;) {
-                stop_primary(w, e, "loses its power");
-                e->session++;
-                e->wants_primary = e->applied_primary = false;
-                e->applied = (struct replication_instructions){.upstream = NODE_NONE};
+        for (struct sim_database *db = NULL; (db = next_database(w, machine_index(w, m), db)) != NULL;) {
+                stop_primary(w, db, "loses its power");
+                db->session++;
+                db->wants_primary = db->applied_primary = false;
+                db->applied = (struct replication_instructions){.upstream = NODE_NONE};
                 /* Keep the database down for long enough that the primary notices its absence, as with a real
                  * reboot. */
-                e->busy_until = w->now + REPLICA_RESPONSE_TIMEOUT_US * 2;
+                db->busy_until = w->now + REPLICA_RESPONSE_TIMEOUT_US * 2;
         }
 }
 
@@ -516,18 +517,18 @@ void sim_db_destroy_all(struct world *w)
 void world_crash_database(struct world *w, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        struct sim_database *e;
+        struct sim_database *db;
 
         if (!w->config.replicated || !m->powered)
                 return;
-        e = get_database(w, 0, node);
-        bool led = e->is_primary;
-        stop_primary(w, e, "crashes");
-        e->session++;
-        e->busy_until = w->now + world_random(w, 100000);
+        db = get_database(w, 0, node);
+        bool led = db->is_primary;
+        stop_primary(w, db, "crashes");
+        db->session++;
+        db->busy_until = w->now + world_random(w, 100000);
         if (led && m->core_up && (m->held[0].exclusive || m->held[0].frozen) && !m->held[0].stopping &&
-            epoch_equal(e->epoch, m->held[0].epoch))
-                report_group_result(w, e, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
+            epoch_equal(db->epoch, m->held[0].epoch))
+                report_group_result(w, db, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
 }
 
 void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool cut)
@@ -546,24 +547,24 @@ void world_back_up_data(struct world *w, uint8_t node)
 
 bool world_restore_data(struct world *w, uint8_t node, bool nothing)
 {
-        struct sim_database *e = w->config.replicated ? get_database(w, 0, node) : NULL;
+        struct sim_database *db = w->config.replicated ? get_database(w, 0, node) : NULL;
 
-        if (!e || w->machine[node].powered || (!nothing && !e->has_backup))
+        if (!db || w->machine[node].powered || (!nothing && !db->has_backup))
                 return false;
-        e->data = e->backup;
+        db->data = db->backup;
         if (nothing)
-                e->data = (struct database_files){0};
-        trace_database(w, e, nothing ? "has lost its data" : "was restored from a backup");
+                db->data = (struct database_files){0};
+        trace_database(w, db, nothing ? "has lost its data" : "was restored from a backup");
         return true;
 }
 
 void sim_db_erase_node_records(struct world *w, uint8_t node)
 {
-        for (struct sim_database *e = NULL; (e = next_database(w, node, e)) != NULL;) {
-                e->recorded_marker = (struct data_marker){0};
-                e->upstream_version = (struct version){0};
-                e->ended_epoch = (struct epoch){0};
-                trace_database(w, e, "has lost its replication state");
+        for (struct sim_database *db = NULL; (db = next_database(w, node, db)) != NULL;) {
+                db->recorded_marker = (struct data_marker){0};
+                db->upstream_version = (struct version){0};
+                db->ended_epoch = (struct epoch){0};
+                trace_database(w, db, "has lost its replication state");
         }
 }
 

@@ -18,9 +18,9 @@ void sim_db_destroy_all(struct world *w);
 /* Sends haven-core's current replication instructions to the node's databases, which receive them after a
  * delay. Called after each step of the node's state machine. */
 void sim_db_send_instructions(struct world *w, struct machine *m);
-void sim_db_on_tick(struct world *w, const struct sim_event *h);
-void sim_db_on_replica_confirmation(struct world *w, const struct sim_event *h);
-void sim_db_deliver_status_report(struct world *w, const struct sim_event *h);
+void sim_db_on_tick(struct world *w, const struct sim_event *event);
+void sim_db_on_replica_confirmation(struct world *w, const struct sim_event *event);
+void sim_db_deliver_status_report(struct world *w, const struct sim_event *event);
 
 /* sim_db_request_promotion() asks the node's database to become the primary when the core starts or adopts
  * the group. sim_db_request_demotion() withdraws that request when the core stops the group. */

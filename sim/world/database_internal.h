@@ -101,18 +101,18 @@ struct sim_database_group {
 /* Defined in database.c. */
 /* Returns whether the database files are missing, unmarked, valid or stale. Compares their marker and
  * position with those that the node has recorded separately (replication rule K7). */
-enum replica_data_state sim_db_probe_data_state(const struct sim_database *e);
+enum replica_data_state sim_db_probe_data_state(const struct sim_database *db);
 
 /* Defined in database_invariants.c. */
 /* Records a promotion, and checks that the new primary has all acknowledged writes, unless an operator has
  * accepted their loss. */
-void sim_db_check_promotion(struct world *w, const struct sim_database *e);
+void sim_db_check_promotion(struct world *w, const struct sim_database *db);
 /* Checks that every member of the committed synchronous set has all acknowledged writes, so that a failover
  * would be safe at any moment. Data that was restored or replaced is exempt (replication rule K7). */
 void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all);
 /* Records that the primary has acknowledged the writes up to offset `at`, and checks that no failover can
  * lose them (invariant I6). */
-void sim_db_acknowledge_write(struct world *w, struct sim_database *e, uint32_t at);
+void sim_db_acknowledge_write(struct world *w, struct sim_database *db, uint32_t at);
 /* Checks that commits do not wait for an asynchronous replica (replication rule K9). `waits` is the mask of
  * the replicas for which the primary on `node` waits. */
 void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits);

@@ -43,26 +43,26 @@ static void world_check_strict_write(struct world *w, uint8_t node, uint64_t con
                                             NODE_NONE);
 }
 
-void sim_db_check_promotion(struct world *w, const struct sim_database *e)
+void sim_db_check_promotion(struct world *w, const struct sim_database *db)
 {
-        struct sim_database_group *all = e->all;
+        struct sim_database_group *all = db->all;
 
-        world_check_promotion(w, e->node,
-                              all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN);
+        world_check_promotion(w, db->node,
+                              all->loss_accepted && db->applied.initial_data == INITIAL_DATA_CHOSEN);
         /* Ignore a promotion that was delayed until a newer primary had taken over. No replica confirms the
          * writes of the outdated primary, so it cannot acknowledge any. */
-        if (epoch_compare(e->epoch, all->newest) < 0)
+        if (epoch_compare(db->epoch, all->newest) < 0)
                 return;
-        all->newest = e->epoch;
-        if (all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN) {
-                all->last_acked = e->data.position;
+        all->newest = db->epoch;
+        if (all->loss_accepted && db->applied.initial_data == INITIAL_DATA_CHOSEN) {
+                all->last_acked = db->data.position;
                 all->loss_accepted = false;
                 /* Forget the committed synchronous set. Its version may compare as newer than those committed
                  * from now on, which would then never be recorded. */
                 all->committed_set = (struct sync_set_version){0};
-        } else if (all->any_acked && !timeline_contains(&all->history, e->data.position, all->last_acked)) {
+        } else if (all->any_acked && !timeline_contains(&all->history, db->data.position, all->last_acked)) {
                 world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                            "the primary lacks an acknowledged write", e->node, NODE_NONE);
+                                            "the primary lacks an acknowledged write", db->node, NODE_NONE);
         }
 }
 
@@ -71,9 +71,9 @@ void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all
         for (uint64_t left = all->any_acked && !all->loss_accepted ? all->committed_set.nodes : 0; left;
              left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                const struct sim_database *e = &all->database[node];
-                if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED &&
-                    !timeline_contains(&all->history, e->data.position, all->last_acked))
+                const struct sim_database *db = &all->database[node];
+                if (sim_db_probe_data_state(db) == REPLICA_DATA_MARKED &&
+                    !timeline_contains(&all->history, db->data.position, all->last_acked))
                         world_record_node_violation(w, VIOLATION_LOST_WRITE,
                                                     "a synchronous replica lacks an acknowledged write", node,
                                                     NODE_NONE);
@@ -105,27 +105,28 @@ void sim_db_record_sync_sets(struct world *w, const struct document *d, struct v
                 record_sync_set(w, &w->databases[g], d, committed);
 }
 
-void sim_db_acknowledge_write(struct world *w, struct sim_database *e, uint32_t at)
+void sim_db_acknowledge_write(struct world *w, struct sim_database *db, uint32_t at)
 {
-        struct sim_database_group *all = e->all;
-        struct timeline_position write = {e->data.position.timeline, at};
+        struct sim_database_group *all = db->all;
+        struct timeline_position write = {db->data.position.timeline, at};
 
-        e->acknowledged = at;
+        db->acknowledged = at;
         world_record_acked_write(w, all->group);
-        world_check_strict_write(w, e->node, e->awaited);
+        world_check_strict_write(w, db->node, db->awaited);
         if (all->any_acked && timeline_contains(&all->history, all->last_acked, write))
                 return;
         if (all->any_acked && !timeline_contains(&all->history, write, all->last_acked) &&
             !all->loss_accepted)
                 world_record_node_violation(w, VIOLATION_LOST_WRITE, "conflicting writes were acknowledged",
-                                            e->node, NODE_NONE);
+                                            db->node, NODE_NONE);
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct sim_database *other = &all->database[i];
-                if (other != e && other->is_primary && epoch_compare(other->epoch, e->epoch) > 0 &&
+                if (other != db && other->is_primary && epoch_compare(other->epoch, db->epoch) > 0 &&
                     !timeline_contains(&all->history, other->data.position, write))
                         world_record_node_violation(
                                 w, VIOLATION_LOST_WRITE,
-                                "the new primary lacks a write that the former one acknowledged", e->node, i);
+                                "the new primary lacks a write that the former one acknowledged", db->node,
+                                i);
         }
         all->any_acked = true;
         all->last_acked = write;

@@ -68,62 +68,62 @@ static void schedule_io_phase(struct world *w, span in, uint8_t node, enum io_ph
         arbiter_model_schedule_event(w, in, node, what, data);
 }
 
-static span random_io_time(struct world *w, const struct disk_process *s)
+static span random_io_time(struct world *w, const struct disk_process *process)
 {
-        return span_add(s->delay, world_random_span(w, span_us(100), span_ms(4)));
+        return span_add(process->delay, world_random_span(w, span_us(100), span_ms(4)));
 }
 
 /* --- Operations --- */
 
-static void prepare_write(struct world *w, struct disk_model *d, struct disk_process *s,
+static void prepare_write(struct world *w, struct disk_model *d, struct disk_process *process,
                           const struct voter_operation *op)
 {
         bool fails = world_random_bool(w, d->error_rate);
 
-        s->writing = true;
-        s->slot = op->index;
-        s->pending.state = SECTOR_GOOD;
-        s->pending.record = op->record;
-        memcpy(s->pending.document, op->record.document, op->record.document_n);
-        s->wrote = !fails;
-        s->will_persist = !fails || world_random(w, 2);
-        s->will_tear = !s->will_persist && world_random(w, 2);
+        process->writing = true;
+        process->slot = op->index;
+        process->pending.state = SECTOR_GOOD;
+        process->pending.record = op->record;
+        memcpy(process->pending.document, op->record.document, op->record.document_n);
+        process->wrote = !fails;
+        process->will_persist = !fails || world_random(w, 2);
+        process->will_tear = !process->will_persist && world_random(w, 2);
 }
 
 static void begin_operation(struct world *w, struct disk_model *d, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        struct disk_process *s = &d->process[node];
+        struct disk_process *process = &d->process[node];
         struct voter_operation op;
 
-        if (s->busy || s->incarnation != m->incarnation || !m->core_up || m->paused ||
-            !disk_voter_begin_operation(&s->voter, machine_clock(w, m), &op))
+        if (process->busy || process->incarnation != m->incarnation || !m->core_up || m->paused ||
+            !disk_voter_begin_operation(&process->voter, machine_clock(w, m), &op))
                 return;
-        s->busy = true;
-        s->operation_id++;
-        s->result.wrote = false;
-        s->read_fails = world_random_bool(w, d->error_rate);
+        process->busy = true;
+        process->operation_id++;
+        process->result.wrote = false;
+        process->read_fails = world_random_bool(w, d->error_rate);
         if (op.write) {
-                prepare_write(w, d, s, &op);
-                schedule_io_phase(w, random_io_time(w, s), node, IO_PHASE_WRITE, s->operation_id);
+                prepare_write(w, d, process, &op);
+                schedule_io_phase(w, random_io_time(w, process), node, IO_PHASE_WRITE, process->operation_id);
         } else {
-                s->result.read_began = machine_clock(w, m);
-                schedule_io_phase(w, random_io_time(w, s), node, IO_PHASE_READ, s->operation_id);
+                process->result.read_began = machine_clock(w, m);
+                schedule_io_phase(w, random_io_time(w, process), node, IO_PHASE_READ, process->operation_id);
         }
 }
 
-static void apply_pending_write(struct disk_model *d, struct disk_process *s, uint8_t node)
+static void apply_pending_write(struct disk_model *d, struct disk_process *process, uint8_t node)
 {
-        struct sector *to = &d->sector[node][s->slot];
+        struct sector *to = &d->sector[node][process->slot];
 
-        s->writing = false;
-        if (s->will_tear)
+        process->writing = false;
+        if (process->will_tear)
                 to->state = SECTOR_TORN;
-        if (!s->will_persist)
+        if (!process->will_persist)
                 return;
-        to->state = s->pending.state;
-        to->record = s->pending.record;
-        memcpy(to->document, s->pending.document, to->record.document_n);
+        to->state = process->pending.state;
+        to->record = process->pending.record;
+        memcpy(to->document, process->pending.document, to->record.document_n);
         to->record.document = to->document;
 }
 
@@ -137,29 +137,30 @@ static enum disk_decode_result find_newest_sector(const struct sector two[static
         return two[0].state == SECTOR_TORN && two[1].state == SECTOR_TORN ? DISK_TORN_WRITE : DISK_BLANK;
 }
 
-static void read_sectors(struct world *w, struct disk_model *d, struct disk_process *s)
+static void read_sectors(struct world *w, struct disk_model *d, struct disk_process *process)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 unsigned which;
-                s->result.found[i].status = find_newest_sector(d->sector[i], &which);
-                s->result.found[i].index = which;
-                s->result.found[i].record = d->sector[i][which].record;
-                memcpy(s->documents[i], d->sector[i][which].document, s->result.found[i].record.document_n);
-                s->result.found[i].record.document = s->documents[i];
+                process->result.found[i].status = find_newest_sector(d->sector[i], &which);
+                process->result.found[i].index = which;
+                process->result.found[i].record = d->sector[i][which].record;
+                memcpy(process->documents[i], d->sector[i][which].document,
+                       process->result.found[i].record.document_n);
+                process->result.found[i].record.document = process->documents[i];
         }
 }
 
 static void complete_operation(struct world *w, struct disk_model *d, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        struct disk_process *s = &d->process[node];
+        struct disk_process *process = &d->process[node];
         struct arbiter_reply answer;
         instant asked;
 
-        s->busy = false;
-        s->result.read = !s->read_fails;
-        bool of_this_core = s->voter.busy && s->incarnation == m->incarnation && m->core_up;
-        if (of_this_core && disk_voter_complete_operation(&s->voter, &s->result, &answer, &asked))
+        process->busy = false;
+        process->result.read = !process->read_fails;
+        bool of_this_core = process->voter.busy && process->incarnation == m->incarnation && m->core_up;
+        if (of_this_core && disk_voter_complete_operation(&process->voter, &process->result, &answer, &asked))
                 machine_process_event(w, m,
                                       &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
                                                               .requested_at = asked,
@@ -171,7 +172,7 @@ static void on_event(struct world *w, void *self, struct sim_event *h)
 {
         struct disk_model *d = self;
         struct machine *m = &w->machine[h->node];
-        struct disk_process *s = &d->process[h->node];
+        struct disk_process *process = &d->process[h->node];
         uint32_t number = *(const uint32_t *)h->data;
 
         if (h->serial == IO_PHASE_TICK) {
@@ -181,31 +182,31 @@ static void on_event(struct world *w, void *self, struct sim_event *h)
                 schedule_io_phase(w, span_us(w->config.heartbeat.us / 4), h->node, IO_PHASE_TICK, 0);
                 return;
         }
-        if (number != s->operation_id || !s->busy)
+        if (number != process->operation_id || !process->busy)
                 return;
-        if (s->held && h->serial == IO_PHASE_WRITE) {
+        if (process->held && h->serial == IO_PHASE_WRITE) {
                 schedule_io_phase(w, span_us(50), h->node, IO_PHASE_WRITE, number);
                 return;
         }
         /* Retry until the disk is reachable and the core has resumed. */
-        if (s->unreachable || (m->paused && h->serial == IO_PHASE_DONE)) {
+        if (process->unreachable || (m->paused && h->serial == IO_PHASE_DONE)) {
                 schedule_io_phase(w, span_ms(5), h->node, (enum io_phase)h->serial, number);
                 return;
         }
         switch ((enum io_phase)h->serial) {
         case IO_PHASE_TICK: break;
         case IO_PHASE_WRITE:
-                apply_pending_write(d, s, h->node);
-                s->result.wrote = s->wrote;
-                s->result.read_began = machine_clock(w, m);
-                schedule_io_phase(w, random_io_time(w, s), h->node, IO_PHASE_READ, number);
+                apply_pending_write(d, process, h->node);
+                process->result.wrote = process->wrote;
+                process->result.read_began = machine_clock(w, m);
+                schedule_io_phase(w, random_io_time(w, process), h->node, IO_PHASE_READ, number);
                 break;
         case IO_PHASE_READ:
-                read_sectors(w, d, s);
-                schedule_io_phase(w, random_io_time(w, s), h->node, IO_PHASE_DONE, number);
+                read_sectors(w, d, process);
+                schedule_io_phase(w, random_io_time(w, process), h->node, IO_PHASE_DONE, number);
                 break;
         case IO_PHASE_DONE:
-                s->result.read_ended = machine_clock(w, m);
+                process->result.read_ended = machine_clock(w, m);
                 complete_operation(w, d, h->node);
                 break;
         }
@@ -217,10 +218,10 @@ static void on_core_start(struct world *w, void *self, uint8_t node)
 {
         struct disk_model *d = self;
         struct machine *m = &w->machine[node];
-        struct disk_process *s = &d->process[node];
+        struct disk_process *process = &d->process[node];
 
-        s->incarnation = m->incarnation;
-        disk_voter_init(&s->voter, node, w->config.nodes,
+        process->incarnation = m->incarnation;
+        disk_voter_init(&process->voter, node, w->config.nodes,
                         (struct incarnation){.boot = m->boot, .core = m->core},
                         w->settings[node]->timing.heartbeat, machine_clock(w, m));
         arbiter_model_schedule_event(w, SPAN_ZERO, node, IO_PHASE_TICK, calloc(1, sizeof(uint32_t)));
@@ -231,17 +232,17 @@ static void on_core_start(struct world *w, void *self, uint8_t node)
 static void on_core_exit(struct world *w, void *self, uint8_t node, bool power)
 {
         struct disk_model *d = self;
-        struct disk_process *s = &d->process[node];
+        struct disk_process *process = &d->process[node];
 
-        if (!power || !s->busy || world_random(w, 2))
+        if (!power || !process->busy || world_random(w, 2))
                 return;
-        if (s->writing && world_random(w, 2)) {
-                s->will_persist = false;
-                s->will_tear = true;
-                apply_pending_write(d, s, node);
+        if (process->writing && world_random(w, 2)) {
+                process->will_persist = false;
+                process->will_tear = true;
+                apply_pending_write(d, process, node);
         }
-        s->busy = s->writing = false;
-        s->operation_id++;
+        process->busy = process->writing = false;
+        process->operation_id++;
 }
 
 static void on_request(struct world *w, void *self, uint8_t node)
@@ -315,24 +316,24 @@ void world_disk_hold_writes(struct world *w, uint8_t node, bool hold)
 
 const struct disk_record *world_disk_pending_write(const struct world *w, uint8_t node)
 {
-        const struct disk_process *s = &((struct disk_model *)w->arbiter_state)->process[node];
+        const struct disk_process *process = &((struct disk_model *)w->arbiter_state)->process[node];
 
-        return s->busy && s->writing ? &s->pending.record : NULL;
+        return process->busy && process->writing ? &process->pending.record : NULL;
 }
 
 void world_disk_complete_write(struct world *w, uint8_t node)
 {
         struct disk_model *d = w->arbiter_state;
-        struct disk_process *s = &d->process[node];
+        struct disk_process *process = &d->process[node];
         struct machine *m = &w->machine[node];
 
-        assert(s->busy && s->writing);
-        s->operation_id++; /* invalidates the scheduled events of this operation */
-        apply_pending_write(d, s, node);
-        s->result.wrote = s->wrote;
-        s->result.read_began = machine_clock(w, m);
-        read_sectors(w, d, s);
-        s->result.read_ended = machine_clock(w, m);
+        assert(process->busy && process->writing);
+        process->operation_id++; /* invalidates the scheduled events of this operation */
+        apply_pending_write(d, process, node);
+        process->result.wrote = process->wrote;
+        process->result.read_began = machine_clock(w, m);
+        read_sectors(w, d, process);
+        process->result.read_ended = machine_clock(w, m);
         complete_operation(w, d, node);
 }
 

@@ -176,10 +176,10 @@ static void reply_or_send_compare_and_swap(struct world *w, struct etcd_model *e
                                            struct sim_etcd_exchange *x)
 {
         struct machine *m = &w->machine[node];
-        struct cas_arbiter *r = &e->client[node].view;
+        struct cas_arbiter *cas = &e->client[node].view;
 
         x->request.document = x->document;
-        enum cas_action action = cas_arbiter_grant_or_deny(r, machine_clock(w, m), x->requested_at,
+        enum cas_action action = cas_arbiter_grant_or_deny(cas, machine_clock(w, m), x->requested_at,
                                                            &x->request, &x->reply, x->bytes, &x->n);
         if (action == CAS_ACTION_REPLY) {
                 deliver_reply(w, e, node, x);
@@ -191,7 +191,7 @@ static void reply_or_send_compare_and_swap(struct world *w, struct etcd_model *e
         }
         x->step = STEP_SWAP;
         x->quiet = action == CAS_ACTION_SWAP_QUIET;
-        x->revision = r->revision;
+        x->revision = cas->revision;
         transmit_exchange(w, e, node, x);
 }
 
@@ -199,7 +199,7 @@ static void handle_etcd_response(struct world *w, struct etcd_model *e, uint8_t 
                                  struct sim_etcd_exchange *x)
 {
         struct machine *m = &w->machine[node];
-        struct cas_arbiter *r = &e->client[node].view;
+        struct cas_arbiter *cas = &e->client[node].view;
 
         if (x->incarnation != m->incarnation || x->incarnation != e->client[node].incarnation) {
                 free(x);
@@ -210,10 +210,11 @@ static void handle_etcd_response(struct world *w, struct etcd_model *e, uint8_t 
         } else if (e->path.cut[node]) {
                 time_out_exchange(w, node, x);
         } else if (x->step == STEP_SWAPPED) {
-                cas_arbiter_on_swapped(r, machine_clock(w, m), x->revision);
+                cas_arbiter_on_swapped(cas, machine_clock(w, m), x->revision);
                 deliver_reply(w, e, node, x);
         } else {
-                bool ok = cas_arbiter_on_read(r, machine_clock(w, m), x->revision, x->quiet, x->bytes, x->n);
+                bool ok =
+                        cas_arbiter_on_read(cas, machine_clock(w, m), x->revision, x->quiet, x->bytes, x->n);
                 assert(ok);
                 reply_or_send_compare_and_swap(w, e, node, x);
         }

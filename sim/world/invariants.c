@@ -436,10 +436,11 @@ static void check_and_record_committed_version(struct world *w, const struct mac
 static void check_no_ended_epoch_runs(struct world *w, const struct machine *m)
 {
         for (uint8_t i = 0; i < m->shared_state.ownership_count; i++) {
-                const struct cluster_ownership *t = &m->shared_state.ownership[i];
-                bool runs = t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_STARTED ||
-                            t->state == OWNERSHIP_FAILED;
-                if (runs && !epoch_is_none(t->epoch) && epoch_compare(t->epoch, t->sealed) <= 0)
+                const struct cluster_ownership *ownership = &m->shared_state.ownership[i];
+                bool runs = ownership->state == OWNERSHIP_STARTING || ownership->state == OWNERSHIP_STARTED ||
+                            ownership->state == OWNERSHIP_FAILED;
+                if (runs && !epoch_is_none(ownership->epoch) &&
+                    epoch_compare(ownership->epoch, ownership->sealed) <= 0)
                         world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
                                                     "a group runs under a released epoch",
                                                     machine_index(w, m), NODE_NONE);

@@ -593,22 +593,23 @@ static void process_step_output(struct world *w, struct machine *m)
  * it. The supervisor's release does not suffice for exclusive data, whose resources may run outside the
  * processes that the supervisor kills. */
 static bool was_group_released(const struct world *w, const struct machine *m, uint8_t g,
-                               const struct cluster_ownership *t)
+                               const struct cluster_ownership *ownership)
 {
-        if (t->state == OWNERSHIP_NONE || t->state == OWNERSHIP_WARM)
+        if (ownership->state == OWNERSHIP_NONE || ownership->state == OWNERSHIP_WARM)
                 return true;
         return (!w->config.exclusive_data || g == WORLD_LOCK_INDEX) && !m->held[g].exclusive &&
                instant_reached(machine_clock(w, m), m->shared_state.lease_end);
 }
 
 static bool may_forget_ownership(const struct world *w, const struct machine *m,
-                                 const struct cluster_ownership *t)
+                                 const struct cluster_ownership *ownership)
 {
-        if (t->lock[0])
-                return epoch_is_none(t->epoch) || was_group_released(w, m, WORLD_LOCK_INDEX, t);
+        if (ownership->lock[0])
+                return epoch_is_none(ownership->epoch) ||
+                       was_group_released(w, m, WORLD_LOCK_INDEX, ownership);
         for (uint8_t g = 0; g < w->config.groups; g++)
-                if (t->group == world_group_id(g))
-                        return machine_group_index(w, m, g) < 0 && was_group_released(w, m, g, t);
+                if (ownership->group == world_group_id(g))
+                        return machine_group_index(w, m, g) < 0 && was_group_released(w, m, g, ownership);
         /* A node with the first haven release has a placeholder in its settings instead of a group with
          * replicated data. After an upgrade, the placeholder can be forgotten: its node list was empty, so no
          * node has ever held it. */

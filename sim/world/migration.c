@@ -127,19 +127,19 @@ static void transfer_guest(struct world *w, struct machine *m)
                 report_migration_failure(w, m);
 }
 
-void sim_guest_on_event(struct world *w, const struct sim_event *h)
+void sim_guest_on_event(struct world *w, const struct sim_event *event)
 {
-        struct machine *m = &w->machine[h->node];
+        struct machine *m = &w->machine[event->node];
         struct guest *guest = &m->guest;
 
-        if (h->link == GUEST_EV_CHECK) {
-                if (!m->core_up || h->incarnation != m->held[0].job)
+        if (event->link == GUEST_EV_CHECK) {
+                if (!m->core_up || event->incarnation != m->held[0].job)
                         return;
                 if (m->paused || sim_guest_check_and_restart(w, m))
-                        schedule_guest_event(w, m, span_ms(300), GUEST_EV_CHECK, h->incarnation);
-        } else if (h->incarnation == guest->attempt && h->link == GUEST_EV_TRANSFER) {
+                        schedule_guest_event(w, m, span_ms(300), GUEST_EV_CHECK, event->incarnation);
+        } else if (event->incarnation == guest->attempt && event->link == GUEST_EV_TRANSFER) {
                 transfer_guest(w, m);
-        } else if (h->incarnation == guest->attempt && guest->agent) {
+        } else if (event->incarnation == guest->attempt && guest->agent) {
                 guest->connected = w->machine[guest->target].powered;
                 schedule_guest_event(
                         w, m, world_random_span(w, span_ms(5), span_ms(world_random(w, 2) ? 50 : 1500)),

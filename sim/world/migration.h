@@ -9,7 +9,7 @@ static inline bool is_guest_group(const struct world *w, uint8_t g)
 }
 
 void sim_guest_run_action(struct world *w, struct machine *m, const struct cluster_action *a);
-void sim_guest_on_event(struct world *w, const struct sim_event *h);
+void sim_guest_on_event(struct world *w, const struct sim_event *event);
 /* Starts the guest on the node, unless it is already running there. */
 void sim_guest_start(struct world *w, struct machine *m);
 /* Checks whether the guest is running, as a health check or a restarted haven-core does, and restarts it if

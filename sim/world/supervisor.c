@@ -79,14 +79,16 @@ void sim_supervisor_release_groups(struct world *w, struct machine *m)
         if (try_release_addresses_only(w, m))
                 return;
         for (uint8_t i = 0; i < m->shared_state.ownership_count; i++) {
-                struct cluster_ownership *t = &m->shared_state.ownership[i];
-                if (t->state == OWNERSHIP_NONE || t->state == OWNERSHIP_WARM ||
-                    runs_everywhere(w, m, t->group))
+                struct cluster_ownership *ownership = &m->shared_state.ownership[i];
+                if (ownership->state == OWNERSHIP_NONE || ownership->state == OWNERSHIP_WARM ||
+                    runs_everywhere(w, m, ownership->group))
                         /* This node has no exclusive ownership of the group to end. The group's processes are
                          * killed with the cgroup. */
                         continue;
-                t->state = OWNERSHIP_STOPPING;
-                t->sealed = epoch_compare(t->epoch, t->sealed) > 0 ? t->epoch : t->sealed;
+                ownership->state = OWNERSHIP_STOPPING;
+                ownership->sealed = epoch_compare(ownership->epoch, ownership->sealed) > 0
+                                            ? ownership->epoch
+                                            : ownership->sealed;
         }
         for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
                 if (m->held[g].exclusive && !m->held[g].orphan)

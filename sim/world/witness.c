@@ -40,31 +40,31 @@ struct witness_exchange {
         uint8_t bytes[DOCUMENT_BYTES_MAX];
 };
 
-static instant witness_clock(const struct world *w, const struct witness_model *t)
+static instant witness_clock(const struct world *w, const struct witness_model *model)
 {
-        return (instant){t->clock_offset + (int64_t)((double)w->now * t->clock_rate)};
+        return (instant){model->clock_offset + (int64_t)((double)w->now * model->clock_rate)};
 }
 
-static void boot_witness(struct world *w, struct witness_model *t)
+static void boot_witness(struct world *w, struct witness_model *model)
 {
-        t->up = true;
-        t->saving = false;
+        model->up = true;
+        model->saving = false;
         /* Add 2 to keep run IDs unique. A witness that has lost its state increments the ID itself when its
          * waiting period ends. */
-        t->run_id += 2;
-        witness_init(&t->witness, &t->disk, t->run_id, witness_clock(w, t));
+        model->run_id += 2;
+        witness_init(&model->witness, &model->disk, model->run_id, witness_clock(w, model));
 }
 
 static void *create_model(struct world *w)
 {
-        struct witness_model *t = calloc(1, sizeof(*t));
+        struct witness_model *model = calloc(1, sizeof(*model));
 
-        assert(t);
-        t->clock_offset = 1000000 + world_random(w, 100000000);
-        t->clock_rate = 1 + w->config.drift * ((double)world_random(w, 2001) / 1000 - 1);
-        t->disk.voter = true;
-        boot_witness(w, t);
-        return t;
+        assert(model);
+        model->clock_offset = 1000000 + world_random(w, 100000000);
+        model->clock_rate = 1 + w->config.drift * ((double)world_random(w, 2001) / 1000 - 1);
+        model->disk.voter = true;
+        boot_witness(w, model);
+        return model;
 }
 
 static void destroy_model(struct world *w, void *self)
@@ -75,119 +75,123 @@ static void destroy_model(struct world *w, void *self)
 
 /* --- Sending a request --- */
 
-static void send_request(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
+static void send_request(struct world *w, struct witness_model *model, uint8_t node,
+                         struct witness_exchange *exchange)
 {
-        i->requested_at = machine_clock(w, &w->machine[node]);
-        i->stage = REQUEST_IN_TRANSIT;
-        i->request.seq = ++t->seq[node];
-        i->request.run_id = t->known_run_id[node];
-        if (!arbiter_model_transmit(w, &t->path, node, true, i))
-                free(i);
+        exchange->requested_at = machine_clock(w, &w->machine[node]);
+        exchange->stage = REQUEST_IN_TRANSIT;
+        exchange->request.seq = ++model->seq[node];
+        exchange->request.run_id = model->known_run_id[node];
+        if (!arbiter_model_transmit(w, &model->path, node, true, exchange))
+                free(exchange);
 }
 
 static void on_request(struct world *w, void *self, uint8_t node)
 {
         const struct machine *m = &w->machine[node];
-        struct witness_exchange *i = malloc(sizeof(*i));
+        struct witness_exchange *exchange = malloc(sizeof(*exchange));
 
-        assert(i);
-        memset(i, 0, offsetof(struct witness_exchange, bytes));
-        i->core_incarnation = m->incarnation;
-        i->request = witness_from_arbiter_request(&w->output.arbiter_request, world_node_name(w, node),
-                                                  (struct incarnation){.boot = m->boot, .core = m->core},
-                                                  i->bytes);
-        send_request(w, self, node, i);
+        assert(exchange);
+        memset(exchange, 0, offsetof(struct witness_exchange, bytes));
+        exchange->core_incarnation = m->incarnation;
+        exchange->request = witness_from_arbiter_request(
+                &w->output.arbiter_request, world_node_name(w, node),
+                (struct incarnation){.boot = m->boot, .core = m->core}, exchange->bytes);
+        send_request(w, self, node, exchange);
 }
 
 /* --- At the witness --- */
 
-static void send_reply(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
+static void send_reply(struct world *w, struct witness_model *model, uint8_t node,
+                       struct witness_exchange *exchange)
 {
         /* Copy the replicated state into the reply, because the witness's own copy may change while the reply
          * is in transit. */
-        if (i->reply.document)
-                memcpy(i->bytes, i->reply.document, i->reply.document_size);
-        i->stage = REPLY_IN_TRANSIT;
-        if (!arbiter_model_transmit(w, &t->path, node, false, i))
-                free(i);
+        if (exchange->reply.document)
+                memcpy(exchange->bytes, exchange->reply.document, exchange->reply.document_size);
+        exchange->stage = REPLY_IN_TRANSIT;
+        if (!arbiter_model_transmit(w, &model->path, node, false, exchange))
+                free(exchange);
 }
 
-static void on_request_arrived(struct world *w, struct witness_model *t, uint8_t node,
-                               struct witness_exchange *i)
+static void on_request_arrived(struct world *w, struct witness_model *model, uint8_t node,
+                               struct witness_exchange *exchange)
 {
-        if (!t->up || t->path.cut[node]) {
-                free(i);
+        if (!model->up || model->path.cut[node]) {
+                free(exchange);
                 return;
         }
-        if (t->saving) { /* the witness handles one request at a time */
-                arbiter_model_schedule_event(w, span_us(200), node, 0, i);
+        if (model->saving) { /* the witness handles one request at a time */
+                arbiter_model_schedule_event(w, span_us(200), node, 0, exchange);
                 return;
         }
-        if (witness_grant_or_deny(&t->witness, witness_clock(w, t), &i->request, &i->reply) ==
-            WITNESS_IGNORE_STALE) {
-                free(i);
+        if (witness_grant_or_deny(&model->witness, witness_clock(w, model), &exchange->request,
+                                  &exchange->reply) == WITNESS_IGNORE_STALE) {
+                free(exchange);
                 return;
         }
-        if (!t->witness.dirty) {
-                send_reply(w, t, node, i);
+        if (!model->witness.dirty) {
+                send_reply(w, model, node, exchange);
                 return;
         }
-        t->saving = true;
-        i->stage = SAVING_STATE;
-        i->run_id = t->run_id;
+        model->saving = true;
+        exchange->stage = SAVING_STATE;
+        exchange->run_id = model->run_id;
         arbiter_model_schedule_event(
-                w, span_add(world_random_span(w, w->config.save_min, w->config.save_max), t->disk_delay),
-                node, 0, i);
+                w, span_add(world_random_span(w, w->config.save_min, w->config.save_max), model->disk_delay),
+                node, 0, exchange);
 }
 
-static void on_state_saved(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
+static void on_state_saved(struct world *w, struct witness_model *model, uint8_t node,
+                           struct witness_exchange *exchange)
 {
-        if (!t->up || i->run_id != t->run_id) {
-                free(i);
+        if (!model->up || exchange->run_id != model->run_id) {
+                free(exchange);
                 return;
         }
-        t->saving = false;
-        witness_state_copy(&t->disk, &t->witness.state);
-        t->witness.dirty = false;
-        send_reply(w, t, node, i);
+        model->saving = false;
+        witness_state_copy(&model->disk, &model->witness.state);
+        model->witness.dirty = false;
+        send_reply(w, model, node, exchange);
 }
 
 /* --- Back at the node --- */
 
-static void on_reply_arrived(struct world *w, struct witness_model *t, uint8_t node,
-                             struct witness_exchange *i)
+static void on_reply_arrived(struct world *w, struct witness_model *model, uint8_t node,
+                             struct witness_exchange *exchange)
 {
         struct machine *m = &w->machine[node];
-        struct witness_reply *a = &i->reply;
+        struct witness_reply *reply = &exchange->reply;
 
-        if (!m->core_up || m->paused || i->core_incarnation != m->incarnation || t->path.cut[node]) {
-                free(i);
+        if (!m->core_up || m->paused || exchange->core_incarnation != m->incarnation ||
+            model->path.cut[node]) {
+                free(exchange);
                 return;
         }
-        t->known_run_id[node] = a->run_id;
-        if (a->retry && !i->repeated) {
-                i->repeated = true;
+        model->known_run_id[node] = reply->run_id;
+        if (reply->retry && !exchange->repeated) {
+                exchange->repeated = true;
                 /* Only a leader whose lease does not depend on the witness may readmit the witness as a
                  * voter. That lease may have ended since the first attempt. */
-                i->request.may_readmit = false;
-                send_request(w, t, node, i);
+                exchange->request.may_readmit = false;
+                send_request(w, model, node, exchange);
                 return;
         }
-        if (a->document)
-                a->document = i->bytes;
-        arbiter_model_deliver_reply(w, node, a, i->requested_at);
-        free(i);
+        if (reply->document)
+                reply->document = exchange->bytes;
+        arbiter_model_deliver_reply(w, node, reply, exchange->requested_at);
+        free(exchange);
 }
 
 static void on_event(struct world *w, void *self, struct sim_event *h)
 {
-        struct witness_exchange *i = h->data;
+        struct witness_exchange *exchange = h->data;
 
         h->data = NULL;
-        switch (i->stage) {
-        case REQUEST_IN_TRANSIT: on_request_arrived(w, self, h->node, i); break;
-        case SAVING_STATE: on_state_saved(w, self, h->node, i); break;
-        case REPLY_IN_TRANSIT: on_reply_arrived(w, self, h->node, i); break;
+        switch (exchange->stage) {
+        case REQUEST_IN_TRANSIT: on_request_arrived(w, self, h->node, exchange); break;
+        case SAVING_STATE: on_state_saved(w, self, h->node, exchange); break;
+        case REPLY_IN_TRANSIT: on_reply_arrived(w, self, h->node, exchange); break;
         }
 }
 
@@ -195,33 +199,33 @@ static void on_event(struct world *w, void *self, struct sim_event *h)
 
 static void inject_fault(struct world *w, void *self)
 {
-        struct witness_model *t = self;
+        struct witness_model *model = self;
 
         switch (world_random(w, 7)) {
         case 0:
-        case 1: t->path.cut[world_random(w, w->config.nodes)] = world_random(w, 2); break;
-        case 2: t->up = false; break;
+        case 1: model->path.cut[world_random(w, w->config.nodes)] = world_random(w, 2); break;
+        case 2: model->up = false; break;
         case 3:
-                if (!t->up)
-                        boot_witness(w, t);
+                if (!model->up)
+                        boot_witness(w, model);
                 break;
         case 5:
         case 6:
-                t->path.request_delay[world_random(w, w->config.nodes)] =
+                model->path.request_delay[world_random(w, w->config.nodes)] =
                         span_ms(world_random(w, 3) ? world_random(w, 900) : 0);
                 break;
-        case 4: t->disk_delay = span_ms(world_random(w, 2) ? world_random(w, 300) : 0); break;
+        case 4: model->disk_delay = span_ms(world_random(w, 2) ? world_random(w, 300) : 0); break;
         }
 }
 
 static void repair_faults(struct world *w, void *self)
 {
-        struct witness_model *t = self;
+        struct witness_model *model = self;
 
-        t->path = (struct arbiter_network_path){0};
-        t->disk_delay = SPAN_ZERO;
-        if (!t->up)
-                boot_witness(w, t);
+        model->path = (struct arbiter_network_path){0};
+        model->disk_delay = SPAN_ZERO;
+        if (!model->up)
+                boot_witness(w, model);
 }
 
 static void cut_link(void *self, uint8_t node, bool cut)
@@ -236,25 +240,25 @@ void world_witness_power_off(struct world *w)
 
 void world_witness_power_on(struct world *w)
 {
-        struct witness_model *t = w->arbiter_state;
+        struct witness_model *model = w->arbiter_state;
 
-        if (!t->up)
-                boot_witness(w, t);
+        if (!model->up)
+                boot_witness(w, model);
 }
 
 /* Backs up, restores or deletes the witness's state on disk. The witness reads its disk only at startup, so
  * it is restarted after a change. */
 static void change_saved_witness_state(struct world *w, void *self, enum arbiter_state_op operation)
 {
-        struct witness_model *t = self;
+        struct witness_model *model = self;
 
         switch (operation) {
-        case ARBITER_STATE_BACK_UP: t->backup = t->disk; return;
-        case ARBITER_STATE_RESTORE: t->disk = t->backup; break;
-        case ARBITER_STATE_DELETE: t->disk = (struct witness_state){0}; break;
+        case ARBITER_STATE_BACK_UP: model->backup = model->disk; return;
+        case ARBITER_STATE_RESTORE: model->disk = model->backup; break;
+        case ARBITER_STATE_DELETE: model->disk = (struct witness_state){0}; break;
         case ARBITER_STATE_RELOAD: break;
         }
-        boot_witness(w, t);
+        boot_witness(w, model);
 }
 
 void world_witness_set_disk_delay(struct world *w, span more)

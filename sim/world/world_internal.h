@@ -271,9 +271,9 @@ int64_t machine_to_world_time(const struct machine *m, instant t);
  * the data in `h`. */
 void world_schedule_event(struct world *w, span in, struct sim_event h);
 struct sim_event world_pop_event(struct world *w); /* removes the earliest event, which must exist */
-/* Queues `h` for a paused core. The event behaves as if its delivery were retried every 200 us until
+/* Queues `event` for a paused core. The event behaves as if its delivery were retried every 200 us until
  * machine_end_pause() is called. */
-void machine_defer_event(struct world *w, struct machine *m, const struct sim_event *h);
+void machine_defer_event(struct world *w, struct machine *m, const struct sim_event *event);
 /* Ends the pause of haven-core, and reschedules the events that machine_defer_event() has queued. Each is
  * delivered at the first of its 200 us retries that is not before the simulation time `from`. */
 void machine_end_pause(struct world *w, struct machine *m, int64_t from);
@@ -329,17 +329,17 @@ void machine_fence_node(struct world *w, struct machine *m, uint8_t target);
 void machine_watchdog_arm(struct world *w, struct machine *m);
 /* Tells the fence arbiter on node `by` that an operator has confirmed that `node` is off. */
 void world_report_confirmed_off(struct world *w, uint8_t by, uint8_t node);
-void world_on_fence(struct world *w, const struct sim_event *h);
-void world_on_watchdog(struct world *w, const struct sim_event *h);
+void world_on_fence(struct world *w, const struct sim_event *event);
+void world_on_watchdog(struct world *w, const struct sim_event *event);
 
 /* --- Network --- */
 
 void world_send_message(struct world *w, uint8_t from, uint8_t to, const struct message *m);
-void world_deliver_packet(struct world *w, const struct sim_event *h);
+void world_deliver_packet(struct world *w, const struct sim_event *event);
 void world_unref_packet(struct world *w, struct packet *p); /* drops one reference; `p` may be NULL */
 void world_free_packet_pool(struct world *w);
 bool world_all_links_cut(const struct world *w, uint8_t from, uint8_t to);
-void world_on_flap(struct world *w, const struct sim_event *h);
+void world_on_flap(struct world *w, const struct sim_event *event);
 
 /* --- Real state and invariants --- */
 

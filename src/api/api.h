@@ -71,7 +71,7 @@ struct api_hooks {
         /* Starts to execute a command. The command is well-formed, but the names in it have not been
          * validated. The hook must respond exactly once, with api_reply_send() or one of its variants, either
          * during the call or later. */
-        void (*command)(void *user, const struct request *c, struct api_reply *reply);
+        void (*command)(void *user, const struct request *request, struct api_reply *reply);
         /* Returns a new reference to the response to the request `checks`, which lists all health checks and
          * their results. */
         json_t *(*checks)(void *user);
@@ -95,9 +95,9 @@ struct api_hooks {
         /* The socket is read-only: commands are refused even from clients with API_ACCESS_FULL. */
         bool read_only;
         /* Called before the hook `command` to report which client sent the command. May be NULL. */
-        void (*on_command)(void *user, const struct request *c, const struct peer_credentials *by);
+        void (*on_command)(void *user, const struct request *request, const struct peer_credentials *by);
         /* Called when such a command is answered with an error. May be NULL. */
-        void (*on_refusal)(void *user, const struct request *c, const char *why);
+        void (*on_refusal)(void *user, const struct request *request, const char *why);
 };
 
 /* Listens on `path`, replacing a stale socket. `hooks` is copied. `journal` may be NULL, and must otherwise

@@ -33,39 +33,39 @@ const char *print_role_label(const char *role)
         return strcmp(role, "leads") == 0 ? "primary" : strcmp(role, "follows") == 0 ? "replica" : role;
 }
 
-const char *print_sync_mode_label(const struct view_replica *c)
+const char *print_sync_mode_label(const struct view_replica *replica)
 {
-        if (strcmp(c->role, "leads") == 0)
+        if (strcmp(replica->role, "leads") == 0)
                 return "";
-        if (c->counts)
-                return c->never_promoted ? ", synchronous, never promoted" : ", synchronous";
-        return c->asynchronous ? ", asynchronous" : ", not synchronous";
+        if (replica->counts)
+                return replica->never_promoted ? ", synchronous, never promoted" : ", synchronous";
+        return replica->asynchronous ? ", asynchronous" : ", not synchronous";
 }
 
-void print_styled(const struct styled_output *p, enum text_style tint, const char *text)
+void print_styled(const struct styled_output *out, enum text_style tint, const char *text)
 {
-        if (p->colour && tint != STYLE_NONE)
-                fputs(style_escapes[tint], p->to);
-        text_print_sanitized(p->to, text);
-        if (p->colour && tint != STYLE_NONE)
-                fputs("\033[0m", p->to);
+        if (out->colour && tint != STYLE_NONE)
+                fputs(style_escapes[tint], out->to);
+        text_print_sanitized(out->to, text);
+        if (out->colour && tint != STYLE_NONE)
+                fputs("\033[0m", out->to);
 }
 
-void print_spaces(const struct styled_output *p, int n)
+void print_spaces(const struct styled_output *out, int n)
 {
-        fprintf(p->to, "%*s", n > 0 ? n : 0, "");
+        fprintf(out->to, "%*s", n > 0 ? n : 0, "");
 }
 
-void print_cell(const struct styled_output *p, enum text_style tint, const char *text, int width)
+void print_cell(const struct styled_output *out, enum text_style tint, const char *text, int width)
 {
-        print_styled(p, tint, text);
-        print_spaces(p, width - (int)strlen(text) + 2);
+        print_styled(out, tint, text);
+        print_spaces(out, width - (int)strlen(text) + 2);
 }
 
-void print_heading(const struct styled_output *p, const char *text)
+void print_heading(const struct styled_output *out, const char *text)
 {
-        print_styled(p, STYLE_HEADING, text);
-        fputc('\n', p->to);
+        print_styled(out, STYLE_HEADING, text);
+        fputc('\n', out->to);
 }
 
 int print_widen_column(int width, const char *text)

@@ -19,14 +19,14 @@ enum text_style print_style_for_state(const char *state);
 const char *print_role_label(const char *role);
 /* Returns a suffix that describes a replica's mode, such as ", synchronous" or ", not synchronous". Returns
  * "" for the primary. */
-const char *print_sync_mode_label(const struct view_replica *c);
+const char *print_sync_mode_label(const struct view_replica *replica);
 /* Prints `text` in the given colour, replacing any control characters. */
-void print_styled(const struct styled_output *p, enum text_style tint, const char *text);
-void print_spaces(const struct styled_output *p, int n);
+void print_styled(const struct styled_output *out, enum text_style tint, const char *text);
+void print_spaces(const struct styled_output *out, int n);
 /* Prints `text` in a column of `width` characters, followed by two spaces. */
-void print_cell(const struct styled_output *p, enum text_style tint, const char *text, int width);
+void print_cell(const struct styled_output *out, enum text_style tint, const char *text, int width);
 /* Prints a heading on a line of its own. */
-void print_heading(const struct styled_output *p, const char *text);
+void print_heading(const struct styled_output *out, const char *text);
 /* Returns the column width, increased if necessary so that `text` fits. */
 int print_widen_column(int width, const char *text);
 /* Writes to `text` a phrase such as "last heartbeat 40ms ago". `silent_us` is the time since that heartbeat;

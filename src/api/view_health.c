@@ -23,14 +23,14 @@ static int count_confirmed_problems(const struct view *v)
         return n;
 }
 
-static void print_detail(const struct styled_output *p, const char *label, const char *text)
+static void print_detail(const struct styled_output *out, const char *label, const char *text)
 {
         if (!text[0])
                 return;
-        print_spaces(p, INDENT);
-        fputs(label, p->to);
-        text_print_sanitized(p->to, text);
-        fputc('\n', p->to);
+        print_spaces(out, INDENT);
+        fputs(label, out->to);
+        text_print_sanitized(out->to, text);
+        fputc('\n', out->to);
 }
 
 /* Returns the index of the problem that explains problem `i`, or `i` itself. */
@@ -48,7 +48,7 @@ static bool is_first_with_its_cause(const struct view *v, int i)
         return true;
 }
 
-static void print_consequences(const struct styled_output *p, const struct view *v, int cause)
+static void print_consequences(const struct styled_output *out, const struct view *v, int cause)
 {
         char place[PROBLEM_SUBJECT_SIZE], text[PROBLEM_SUBJECT_SIZE + PROBLEM_CODE_SIZE + 8];
 
@@ -56,50 +56,52 @@ static void print_consequences(const struct styled_output *p, const struct view 
                 if (c->caused_by != cause + 1)
                         continue;
                 text_format(text, sizeof(text), "%s (%s)", problem_format_subject(c, place), c->code);
-                print_detail(p, strcmp(c->code, v->problem[cause].code) == 0 ? "also: " : "affects: ", text);
+                print_detail(out,
+                             strcmp(c->code, v->problem[cause].code) == 0 ? "also: " : "affects: ", text);
         }
 }
 
-static void print_problem(const struct styled_output *p, const struct problem *problem,
+static void print_problem(const struct styled_output *out, const struct problem *problem,
                           enum problem_severity severity, int64_t now_us)
 {
         char place[PROBLEM_SUBJECT_SIZE], age[AGE_TEXT_SIZE];
         enum text_style tint = severity == SEVERITY_SERVICE_DOWN ? STYLE_BAD : STYLE_WARN;
 
-        fputs("  ", p->to);
-        print_cell(p, problem->confirmed ? tint : STYLE_NONE,
+        fputs("  ", out->to);
+        print_cell(out, problem->confirmed ? tint : STYLE_NONE,
                    problem->confirmed ? severity_labels[severity] : "unconfirmed", LABEL_WIDTH);
-        print_styled(p, STYLE_HEADING, problem_format_subject(problem, place));
-        fprintf(p->to, ", for %s (",
+        print_styled(out, STYLE_HEADING, problem_format_subject(problem, place));
+        fprintf(out->to, ", for %s (",
                 view_format_age((now_us / 1000000 - problem->since_us / 1000000) * 1000000, age));
-        text_print_sanitized(p->to, problem->code);
-        fputs(")\n", p->to);
-        print_detail(p, "cause: ", problem->cause);
+        text_print_sanitized(out->to, problem->code);
+        fputs(")\n", out->to);
+        print_detail(out, "cause: ", problem->cause);
         if (problem->confirmed)
-                print_detail(p, "remedy: ", problem->remedy);
+                print_detail(out, "remedy: ", problem->remedy);
 }
 
-static void print_problem_list(const struct styled_output *p, const struct view *v, int count, int64_t now_us)
+static void print_problem_list(const struct styled_output *out, const struct view *v, int count,
+                               int64_t now_us)
 {
         for (int i = 0; i < count; i++) {
                 if (!is_first_with_its_cause(v, i))
                         continue;
-                print_problem(p, &v->problem[find_cause(v, i)], v->problem[i].severity, now_us);
-                print_consequences(p, v, find_cause(v, i));
+                print_problem(out, &v->problem[find_cause(v, i)], v->problem[i].severity, now_us);
+                print_consequences(out, v, find_cause(v, i));
         }
         if (count == v->problem_count && v->problems_omitted > 0)
-                fprintf(p->to, "  %d more not shown\n", v->problems_omitted);
+                fprintf(out->to, "  %d more not shown\n", v->problems_omitted);
 }
 
-void view_print_problems(const struct styled_output *p, const struct view *v)
+void view_print_problems(const struct styled_output *out, const struct view *v)
 {
         int count = count_confirmed_problems(v);
 
         if (count == 0)
                 return;
-        print_heading(p, "problems");
-        print_problem_list(p, v, count, instant_wall_clock_us());
-        fputc('\n', p->to);
+        print_heading(out, "problems");
+        print_problem_list(out, v, count, instant_wall_clock_us());
+        fputc('\n', out->to);
 }
 
 enum view_health view_get_health(const struct view *v)
@@ -115,7 +117,7 @@ enum view_health view_get_health(const struct view *v)
 
 /* Prints the summary line. Monitoring systems often show only this line, so it names the most severe
  * problem. */
-static void print_summary(const struct styled_output *p, const struct view *v)
+static void print_summary(const struct styled_output *out, const struct view *v)
 {
         static const struct {
                 const char *word;
@@ -128,13 +130,13 @@ static void print_summary(const struct styled_output *p, const struct view *v)
         int count = count_confirmed_problems(v);
         char place[PROBLEM_SUBJECT_SIZE];
 
-        print_styled(p, states[health].tint, states[health].word);
-        fputs(" - cluster ", p->to);
-        text_print_sanitized(p->to, v->cluster);
+        print_styled(out, states[health].tint, states[health].word);
+        fputs(" - cluster ", out->to);
+        text_print_sanitized(out->to, v->cluster);
         if (count == 0) {
                 fputs(health == HEALTH_OK ? " has no problems\n"
                                           : " has health checks whose result is not known yet\n",
-                      p->to);
+                      out->to);
                 return;
         }
         if (count == v->problem_count)
@@ -142,11 +144,11 @@ static void print_summary(const struct styled_output *p, const struct view *v)
         for (int i = 0; i < v->problem_count; i++)
                 count -= v->problem[i].caused_by != 0;
         const struct problem *first = &v->problem[find_cause(v, 0)];
-        fprintf(p->to, " has %d problem%s: ", count, count == 1 ? "" : "s, the most severe");
-        text_print_sanitized(p->to, problem_format_subject(first, place));
-        fputs(": ", p->to);
-        text_print_sanitized(p->to, first->cause);
-        fputc('\n', p->to);
+        fprintf(out->to, " has %d problem%s: ", count, count == 1 ? "" : "s, the most severe");
+        text_print_sanitized(out->to, problem_format_subject(first, place));
+        fputs(": ", out->to);
+        text_print_sanitized(out->to, first->cause);
+        fputc('\n', out->to);
 }
 
 void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *to)

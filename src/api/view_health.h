@@ -13,4 +13,4 @@ enum view_health view_get_health(const struct view *v);
 void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *to);
 /* Prints a heading, the confirmed problems and an empty line. Prints nothing if there are no confirmed
  * problems. */
-void view_print_problems(const struct styled_output *p, const struct view *v);
+void view_print_problems(const struct styled_output *out, const struct view *v);

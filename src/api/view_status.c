@@ -12,28 +12,28 @@
 
 #define NAME_COLUMN_WIDTH_MIN 6 /* Minimum width of the column of names. */
 
-static void print_count(const struct styled_output *p, int64_t n, const char *one, const char *many)
+static void print_count(const struct styled_output *out, int64_t n, const char *one, const char *many)
 {
-        fprintf(p->to, "%lld %s", (long long)n, n == 1 ? one : many);
+        fprintf(out->to, "%lld %s", (long long)n, n == 1 ? one : many);
 }
 
 /* Begins a line of the cluster section with its label. The caller prints the rest. */
-static void print_label(const struct styled_output *p, const char *label)
+static void print_label(const struct styled_output *out, const char *label)
 {
-        fputs("  ", p->to);
-        print_cell(p, STYLE_NONE, label, 11);
+        fputs("  ", out->to);
+        print_cell(out, STYLE_NONE, label, 11);
 }
 
-static void print_row(const struct styled_output *p, const char *label, enum text_style tint,
+static void print_row(const struct styled_output *out, const char *label, enum text_style tint,
                       const char *text)
 {
-        print_label(p, label);
-        print_styled(p, tint, text);
-        fputc('\n', p->to);
+        print_label(out, label);
+        print_styled(out, tint, text);
+        fputc('\n', out->to);
 }
 
 /* Prints " at 02:14", and includes the weekday if the time is not today. */
-static void print_time(const struct styled_output *p, int64_t wall_us)
+static void print_time(const struct styled_output *out, int64_t wall_us)
 {
         time_t then = (time_t)(wall_us / 1000000), now = time(NULL);
         struct tm tm, today;
@@ -42,118 +42,118 @@ static void print_time(const struct styled_output *p, int64_t wall_us)
         localtime_r(&now, &today);
         localtime_r(&then, &tm);
         strftime(text, sizeof(text), tm.tm_yday == today.tm_yday ? " at %H:%M" : " on %A at %H:%M", &tm);
-        fputs(text, p->to);
+        fputs(text, out->to);
 }
 
 /* Completes the "timing" line of the status. Explains that the failure timeout cannot be shorter because a
  * group takes long to restart. */
-static void print_min_timeout_reason(const struct styled_output *p, const struct view_timing *s)
+static void print_min_timeout_reason(const struct styled_output *out, const struct view_timing *timing)
 {
         char limit[SPAN_TEXT_SIZE];
 
-        if (s->dead_us == s->restart_least_us)
-                fputs(" (auto-tuned); the timeout is not shorter because ", p->to);
+        if (timing->dead_us == timing->restart_least_us)
+                fputs(" (auto-tuned); the timeout is not shorter because ", out->to);
         else
-                fprintf(p->to, " (auto-tuned); once all nodes are online, the timeout rises to %s because ",
-                        duration_format_exact(span_us(s->restart_least_us), limit));
-        text_print_sanitized(p->to, s->restart_cause);
-        fputc('\n', p->to);
+                fprintf(out->to, " (auto-tuned); once all nodes are online, the timeout rises to %s because ",
+                        duration_format_exact(span_us(timing->restart_least_us), limit));
+        text_print_sanitized(out->to, timing->restart_cause);
+        fputc('\n', out->to);
 }
 
 /* Prints the heartbeat interval and the failure timeout, and why an auto-tuned timeout is not shorter. */
-static void print_timing(const struct styled_output *p, const struct view_timing *s)
+static void print_timing(const struct styled_output *out, const struct view_timing *timing)
 {
         char heartbeat[SPAN_TEXT_SIZE], dead[SPAN_TEXT_SIZE], other[SPAN_TEXT_SIZE];
 
-        print_label(p, "timing");
-        fprintf(p->to, "heartbeat interval %s, failure timeout %s",
-                duration_format_exact(span_us(s->heartbeat_us), heartbeat),
-                duration_format_exact(span_us(s->dead_us), dead));
-        if (!s->chosen) {
-                fputs(" (as configured)\n", p->to);
+        print_label(out, "timing");
+        fprintf(out->to, "heartbeat interval %s, failure timeout %s",
+                duration_format_exact(span_us(timing->heartbeat_us), heartbeat),
+                duration_format_exact(span_us(timing->dead_us), dead));
+        if (!timing->chosen) {
+                fputs(" (as configured)\n", out->to);
                 return;
         }
-        if (s->dead_us <= s->restart_least_us) {
-                print_min_timeout_reason(p, s);
+        if (timing->dead_us <= timing->restart_least_us) {
+                print_min_timeout_reason(out, timing);
                 return;
         }
-        if (s->dead_us <= s->least_us) {
-                fputs(" (auto-tuned; the timeout is at its minimum)\n", p->to);
+        if (timing->dead_us <= timing->least_us) {
+                fputs(" (auto-tuned; the timeout is at its minimum)\n", out->to);
                 return;
         }
-        if (s->could_us < s->dead_us) {
-                fputs(" (auto-tuned; the timeout might still decrease)\n", p->to);
+        if (timing->could_us < timing->dead_us) {
+                fputs(" (auto-tuned; the timeout might still decrease)\n", out->to);
                 return;
         }
-        if (s->cause[0]) {
-                fputs(" (auto-tuned); the timeout is not shorter because ", p->to);
-                text_print_sanitized(p->to, s->cause);
-                print_time(p, s->wall_us);
+        if (timing->cause[0]) {
+                fputs(" (auto-tuned); the timeout is not shorter because ", out->to);
+                text_print_sanitized(out->to, timing->cause);
+                print_time(out, timing->wall_us);
         }
-        if (s->cause[0] && s->without_us < s->dead_us)
-                fprintf(p->to, "; without that delay, the timeout would be %s",
-                        duration_format_exact(span_us(s->without_us), other));
-        fputc('\n', p->to);
+        if (timing->cause[0] && timing->without_us < timing->dead_us)
+                fprintf(out->to, "; without that delay, the timeout would be %s",
+                        duration_format_exact(span_us(timing->without_us), other));
+        fputc('\n', out->to);
 }
 
 /* Prints the state of the eBPF lease filter, which enforces the lease in the kernel. Without the filter, a
  * node on which all processes hang keeps answering for its virtual IPs until their lifetime in the kernel
  * expires. */
-static void print_lease_filter_state(const struct styled_output *p, const struct view *v)
+static void print_lease_filter_state(const struct styled_output *out, const struct view *v)
 {
         bool in_force = strcmp(v->gate, "in-force") == 0;
 
-        print_label(p, "VIP filter");
-        print_styled(p, in_force ? STYLE_GOOD : STYLE_WARN,
+        print_label(out, "VIP filter");
+        print_styled(out, in_force ? STYLE_GOOD : STYLE_WARN,
                      in_force                             ? "active"
                      : strcmp(v->gate, "impossible") == 0 ? "unavailable"
                                                           : v->gate);
         if (v->gate_text[0])
-                fputs(in_force ? " on " : ": ", p->to);
-        text_print_sanitized(p->to, v->gate_text);
+                fputs(in_force ? " on " : ": ", out->to);
+        text_print_sanitized(out->to, v->gate_text);
         fputs(in_force
                       ? "; this packet filter blocks the node's virtual IPs if haven hangs"
                       : "; without this packet filter, a node on which haven hangs might keep its virtual IPs for up to 2 s after a failover",
-              p->to);
-        fputc('\n', p->to);
+              out->to);
+        fputc('\n', out->to);
 }
 
 /* Prints only the names of the features for which havend lacks the privileges. The log and the JSON output
  * have the cause and the remedy of each. */
-static void print_unavailable_features(const struct styled_output *p, const struct view *v)
+static void print_unavailable_features(const struct styled_output *out, const struct view *v)
 {
         if (v->unavailable_count == 0)
                 return;
-        print_label(p, "privileges");
-        fputs("havend is running, but lacks the privileges for these features: ", p->to);
+        print_label(out, "privileges");
+        fputs("havend is running, but lacks the privileges for these features: ", out->to);
         for (int i = 0; i < v->unavailable_count; i++) {
-                fputs(i > 0 ? ", " : "", p->to);
-                print_styled(p, STYLE_WARN, v->unavailable[i].name);
+                fputs(i > 0 ? ", " : "", out->to);
+                print_styled(out, STYLE_WARN, v->unavailable[i].name);
         }
-        fputs("; 'haven status --json' shows the effects and remedies\n", p->to);
+        fputs("; 'haven status --json' shows the effects and remedies\n", out->to);
 }
 
-static void print_arbiter(const struct styled_output *p, const struct view *v, bool weak)
+static void print_arbiter(const struct styled_output *out, const struct view *v, bool weak)
 {
         char age[AGE_TEXT_SIZE];
 
         if (strcmp(v->arbiter, "none") == 0) {
-                fputs("; no arbiter configured", p->to);
+                fputs("; no arbiter configured", out->to);
                 return;
         }
         if (strcmp(v->arbiter, "majority") == 0) {
-                fputs("; more than half of the nodes are required (arbiter majority)", p->to);
+                fputs("; more than half of the nodes are required (arbiter majority)", out->to);
                 return;
         }
-        fputs(weak ? "; weak tiebreaker (arbiter " : "; tiebreaker (arbiter ", p->to);
-        text_print_sanitized(p->to, v->arbiter);
-        fputc(')', p->to);
+        fputs(weak ? "; weak tiebreaker (arbiter " : "; tiebreaker (arbiter ", out->to);
+        text_print_sanitized(out->to, v->arbiter);
+        fputc(')', out->to);
         if (!v->arbiter_text[0])
                 return;
-        fputs(": ", p->to);
-        text_print_sanitized(p->to, v->arbiter_text);
+        fputs(": ", out->to);
+        text_print_sanitized(out->to, v->arbiter_text);
         if (v->arbiter_age_us > 0)
-                fprintf(p->to, "; last response %s ago", view_format_age(v->arbiter_age_us, age));
+                fprintf(out->to, "; last response %s ago", view_format_age(v->arbiter_age_us, age));
 }
 
 static bool links_all_up(const struct view_node *n)
@@ -173,79 +173,79 @@ static bool are_nodes_plain(const struct view *v)
         return true;
 }
 
-static void print_plain_nodes(const struct styled_output *p, const struct view *v)
+static void print_plain_nodes(const struct styled_output *out, const struct view *v)
 {
-        print_label(p, "nodes");
+        print_label(out, "nodes");
         for (int i = 0; i < v->node_count; i++) {
-                text_print_sanitized(p->to, v->node[i].name);
-                fputs(i + 1 < v->node_count ? ", " : " ", p->to);
+                text_print_sanitized(out->to, v->node[i].name);
+                fputs(i + 1 < v->node_count ? ", " : " ", out->to);
         }
-        print_styled(p, STYLE_GOOD, "online");
-        fputc('\n', p->to);
+        print_styled(out, STYLE_GOOD, "online");
+        fputc('\n', out->to);
 }
 
 /* Unless `verbose` is set, prints only the quorum and what needs attention. */
-static void print_cluster(const struct styled_output *p, const struct view *v, bool verbose)
+static void print_cluster(const struct styled_output *out, const struct view *v, bool verbose)
 {
         bool weak = strcmp(v->strength, "strong") != 0, tolerant = v->votes > v->votes_needed && !v->stops[0];
 
-        print_styled(p, STYLE_HEADING, v->cluster);
-        fputs(", as seen by ", p->to);
-        text_print_sanitized(p->to, v->self);
-        fputs("\n", p->to);
+        print_styled(out, STYLE_HEADING, v->cluster);
+        fputs(", as seen by ", out->to);
+        text_print_sanitized(out->to, v->self);
+        fputs("\n", out->to);
 
         if (!verbose && are_nodes_plain(v))
-                print_plain_nodes(p, v);
+                print_plain_nodes(out, v);
         if (verbose || !v->leader[0]) {
-                print_label(p, "leader");
-                print_styled(p, v->leader[0] ? STYLE_NONE : STYLE_BAD, v->leader[0] ? v->leader : "none");
-                fprintf(p->to, ", term %u\n", v->term);
+                print_label(out, "leader");
+                print_styled(out, v->leader[0] ? STYLE_NONE : STYLE_BAD, v->leader[0] ? v->leader : "none");
+                fprintf(out->to, ", term %u\n", v->term);
         }
 
-        print_label(p, "quorum");
-        print_styled(p, v->quorum_held ? STYLE_GOOD : STYLE_BAD, v->quorum_held ? "held" : "lost");
-        print_arbiter(p, v, weak);
-        fputc('\n', p->to);
+        print_label(out, "quorum");
+        print_styled(out, v->quorum_held ? STYLE_GOOD : STYLE_BAD, v->quorum_held ? "held" : "lost");
+        print_arbiter(out, v, weak);
+        fputc('\n', out->to);
 
         if (v->survives[0] && (verbose || !tolerant)) {
-                print_label(p, "tolerance");
-                print_styled(p, tolerant ? STYLE_NONE : STYLE_WARN, v->survives);
+                print_label(out, "tolerance");
+                print_styled(out, tolerant ? STYLE_NONE : STYLE_WARN, v->survives);
                 /* Append `stops`, which names a group that one node failure would stop, unless the message
                  * already contains it. An empty `stops` is skipped too, because strstr() always finds the
                  * empty string. */
                 if (!strstr(v->survives, v->stops)) {
-                        print_styled(p, STYLE_WARN, "; but ");
-                        print_styled(p, STYLE_WARN, v->stops);
+                        print_styled(out, STYLE_WARN, "; but ");
+                        print_styled(out, STYLE_WARN, v->stops);
                 }
-                fputc('\n', p->to);
+                fputc('\n', out->to);
         }
 
         /* A weak arbiter does not prevent split brain. Always warn about that, with a default text if havend
          * sent none. */
         if (weak || (verbose && v->promise[0]))
-                print_row(p, weak ? "warning" : "guarantee", weak ? STYLE_WARN : STYLE_NONE,
+                print_row(out, weak ? "warning" : "guarantee", weak ? STYLE_WARN : STYLE_NONE,
                           v->promise[0] ? v->promise : VIEW_SPLIT_BRAIN_WARNING);
         if (v->timing_pending)
-                print_row(p, "timing", STYLE_WARN, v->timing);
+                print_row(out, "timing", STYLE_WARN, v->timing);
         /* Earlier releases of havend do not report the timing values. */
         if (verbose && (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending)))
-                print_timing(p, &v->speed);
+                print_timing(out, &v->speed);
         /* Earlier releases of havend do not report the state of the eBPF lease filter. */
         if (v->gate[0] && (verbose || strcmp(v->gate, "in-force") != 0))
-                print_lease_filter_state(p, v);
-        print_unavailable_features(p, v);
+                print_lease_filter_state(out, v);
+        print_unavailable_features(out, v);
         if (v->maintenance) {
-                print_label(p, "maintenance");
-                print_styled(p, STYLE_WARN, "on");
-                fputs(v->maintenance_text[0] ? ": " : "", p->to);
-                text_print_sanitized(p->to, v->maintenance_text);
+                print_label(out, "maintenance");
+                print_styled(out, STYLE_WARN, "on");
+                fputs(v->maintenance_text[0] ? ": " : "", out->to);
+                text_print_sanitized(out->to, v->maintenance_text);
                 fputs("; no group is started, stopped or moved until you run 'haven maintenance "
                       "off'\n",
-                      p->to);
+                      out->to);
         }
 }
 
-static void print_node_links(const struct styled_output *p, const struct view_node *n, int indent)
+static void print_node_links(const struct styled_output *out, const struct view_node *n, int indent)
 {
         char heard[48];
         int width = 0;
@@ -253,59 +253,59 @@ static void print_node_links(const struct styled_output *p, const struct view_no
         for (int i = 0; i < n->link_count; i++)
                 width = print_widen_column(width, n->link[i].name);
         for (int i = 0; i < n->link_count; i++) {
-                print_spaces(p, indent);
-                print_cell(p, STYLE_NONE, n->link[i].name, width);
-                print_styled(p, print_style_for_state(n->link[i].state), n->link[i].state);
-                fprintf(p->to, ", %s\n",
+                print_spaces(out, indent);
+                print_cell(out, STYLE_NONE, n->link[i].name, width);
+                print_styled(out, print_style_for_state(n->link[i].state), n->link[i].state);
+                fprintf(out->to, ", %s\n",
                         print_format_last_heartbeat(n->link[i].silent_us, heard, sizeof(heard)));
         }
 }
 
-static void print_node(const struct styled_output *p, const struct view_node *n, int width)
+static void print_node(const struct styled_output *out, const struct view_node *n, int width)
 {
         const char *before = "";
 
-        fputs("  ", p->to);
-        print_cell(p, STYLE_NONE, n->name, width);
+        fputs("  ", out->to);
+        print_cell(out, STYLE_NONE, n->name, width);
         if (!n->self && !n->text[0] && !n->watchdog[0] && !n->config_differs && n->link_count == 0) {
-                print_styled(p, print_style_for_state(n->state), n->state);
-                fputc('\n', p->to);
+                print_styled(out, print_style_for_state(n->state), n->state);
+                fputc('\n', out->to);
                 return;
         }
-        print_cell(p, print_style_for_state(n->state), n->state, 8);
+        print_cell(out, print_style_for_state(n->state), n->state, 8);
         if (n->self) {
-                fputs("this node", p->to);
+                fputs("this node", out->to);
                 before = "; ";
         } else if (n->link_count > 0 && links_all_up(n)) {
-                print_count(p, n->link_count, "link up", "links up");
+                print_count(out, n->link_count, "link up", "links up");
                 before = "; ";
         } else if (n->link_count > 0) {
                 int up = 0;
                 for (int i = 0; i < n->link_count; i++)
                         up += strcmp(n->link[i].state, "up") == 0;
-                fprintf(p->to, "%d of ", up);
-                print_count(p, n->link_count, "link up", "links up");
+                fprintf(out->to, "%d of ", up);
+                print_count(out, n->link_count, "link up", "links up");
                 before = "; ";
         }
         if (n->text[0]) {
-                fputs(before, p->to);
-                text_print_sanitized(p->to, n->text);
+                fputs(before, out->to);
+                text_print_sanitized(out->to, n->text);
                 before = "; ";
         }
         if (n->watchdog[0]) {
-                fprintf(p->to, "%swatchdog ", before);
-                text_print_sanitized(p->to, n->watchdog);
+                fprintf(out->to, "%swatchdog ", before);
+                text_print_sanitized(out->to, n->watchdog);
                 before = "; ";
         }
         if (n->config_differs) {
-                fputs(before, p->to);
+                fputs(before, out->to);
                 print_styled(
-                        p, STYLE_WARN,
+                        out, STYLE_WARN,
                         "its configuration differs from this node's; use the same file on both nodes and run 'haven reload'");
         }
-        fputc('\n', p->to);
+        fputc('\n', out->to);
         if (!n->self && !links_all_up(n))
-                print_node_links(p, n, 2 + width + 2 + 8 + 2);
+                print_node_links(out, n, 2 + width + 2 + 8 + 2);
 }
 
 static bool is_state(const char *state, const char *name)
@@ -323,7 +323,7 @@ static bool has_resource_states(const struct view_group *g, const char *except)
         return false;
 }
 
-static void print_resources(const struct styled_output *p, const struct view_group *g, int indent)
+static void print_resources(const struct styled_output *out, const struct view_group *g, int indent)
 {
         /* If every resource has the same state as the group and has no message, list only their names on one
          * line. */
@@ -339,164 +339,166 @@ static void print_resources(const struct styled_output *p, const struct view_gro
                 if (!quiet && is_state(r->state, "unknown") && !r->text[0])
                         continue; /* Only the node that runs the group knows this resource's state. */
                 if (quiet) {
-                        print_spaces(p, i == 0 ? indent : 0);
-                        fputs(i == 0 ? "" : ", ", p->to);
-                        text_print_sanitized(p->to, r->name);
+                        print_spaces(out, i == 0 ? indent : 0);
+                        fputs(i == 0 ? "" : ", ", out->to);
+                        text_print_sanitized(out->to, r->name);
                         continue;
                 }
-                print_spaces(p, indent);
-                print_cell(p, STYLE_NONE, r->name, width);
-                print_styled(p, print_style_for_state(r->state), print_role_label(r->state));
-                fputs(r->text[0] ? ": " : "", p->to);
-                text_print_sanitized(p->to, r->text);
-                fputc('\n', p->to);
+                print_spaces(out, indent);
+                print_cell(out, STYLE_NONE, r->name, width);
+                print_styled(out, print_style_for_state(r->state), print_role_label(r->state));
+                fputs(r->text[0] ? ": " : "", out->to);
+                text_print_sanitized(out->to, r->text);
+                fputc('\n', out->to);
         }
         if (quiet && g->resource_count > 0)
-                fputc('\n', p->to);
+                fputc('\n', out->to);
 }
 
-static void print_group_checks(const struct styled_output *p, const struct view_group *g, int indent)
+static void print_group_checks(const struct styled_output *out, const struct view_group *g, int indent)
 {
         char age[AGE_TEXT_SIZE];
 
         for (int i = 0; i < g->check_count; i++) {
                 const struct view_check *c = &g->check[i];
-                print_spaces(p, indent);
-                fputs("check ", p->to);
-                text_print_sanitized(p->to, c->name);
-                fputc(' ', p->to);
-                print_styled(p, print_style_for_state(c->state), c->state);
+                print_spaces(out, indent);
+                fputs("check ", out->to);
+                text_print_sanitized(out->to, c->name);
+                fputc(' ', out->to);
+                print_styled(out, print_style_for_state(c->state), c->state);
                 if (c->age_us >= 0)
-                        fprintf(p->to, " for %s", view_format_age(c->age_us, age));
-                fputs(c->text[0] ? ": " : "", p->to);
-                text_print_sanitized(p->to, c->text);
-                fputc('\n', p->to);
+                        fprintf(out->to, " for %s", view_format_age(c->age_us, age));
+                fputs(c->text[0] ? ": " : "", out->to);
+                text_print_sanitized(out->to, c->text);
+                fputc('\n', out->to);
         }
 }
 
 /* Prints a line such as "replica at 50323784, 8192 bytes and 2 s behind, not synchronous". */
-static void print_replica(const struct styled_output *p, const struct view_group *g,
-                          const struct view_replica *c)
+static void print_replica(const struct styled_output *out, const struct view_group *g,
+                          const struct view_replica *replica)
 {
-        bool leads = strcmp(c->role, "leads") == 0, late = c->behind > 0 || c->behind_seconds > 0;
+        bool leads = strcmp(replica->role, "leads") == 0,
+             late = replica->behind > 0 || replica->behind_seconds > 0;
         char age[AGE_TEXT_SIZE];
         enum text_style lagging =
-                c->asynchronous && strcmp(c->role, "follows") == 0 ? STYLE_NONE : STYLE_WARN;
+                replica->asynchronous && strcmp(replica->role, "follows") == 0 ? STYLE_NONE : STYLE_WARN;
 
-        print_styled(p, leads || c->counts ? STYLE_GOOD : lagging, print_role_label(c->role));
-        if (c->position)
-                fprintf(p->to, " at %llu", (unsigned long long)c->position);
+        print_styled(out, leads || replica->counts ? STYLE_GOOD : lagging, print_role_label(replica->role));
+        if (replica->position)
+                fprintf(out->to, " at %llu", (unsigned long long)replica->position);
         if (late && !leads) {
-                fprintf(p->to, ", %lld ", (long long)(c->behind > 0 ? c->behind : 0));
-                text_print_sanitized(p->to, g->copies_unit);
-                if (c->behind_seconds > 0)
-                        fprintf(p->to, " and %s", view_format_age(c->behind_seconds * 1000000, age));
-                fputs(" behind", p->to);
+                fprintf(out->to, ", %lld ", (long long)(replica->behind > 0 ? replica->behind : 0));
+                text_print_sanitized(out->to, g->copies_unit);
+                if (replica->behind_seconds > 0)
+                        fprintf(out->to, " and %s", view_format_age(replica->behind_seconds * 1000000, age));
+                fputs(" behind", out->to);
         }
-        fputs(print_sync_mode_label(c), p->to);
-        if (c->delay_us > 0 && !leads && !c->counts)
-                fprintf(p->to, ", delayed by %s", view_format_age(c->delay_us, age));
-        if (c->text[0] && !leads && !c->counts) {
-                fputs(": ", p->to);
-                text_print_sanitized(p->to, c->text);
+        fputs(print_sync_mode_label(replica), out->to);
+        if (replica->delay_us > 0 && !leads && !replica->counts)
+                fprintf(out->to, ", delayed by %s", view_format_age(replica->delay_us, age));
+        if (replica->text[0] && !leads && !replica->counts) {
+                fputs(": ", out->to);
+                text_print_sanitized(out->to, replica->text);
         }
-        fputc('\n', p->to);
+        fputc('\n', out->to);
 }
 
-static void print_replicas(const struct styled_output *p, const struct view_group *g, int indent)
+static void print_replicas(const struct styled_output *out, const struct view_group *g, int indent)
 {
         int width = 0;
 
         for (int i = 0; i < g->replica_count; i++)
                 width = print_widen_column(width, g->replica[i].node);
         for (int i = 0; i < g->replica_count; i++) {
-                print_spaces(p, indent);
-                fputs("copy on ", p->to);
-                print_cell(p, STYLE_NONE, g->replica[i].node, width);
-                print_replica(p, g, &g->replica[i]);
+                print_spaces(out, indent);
+                fputs("copy on ", out->to);
+                print_cell(out, STYLE_NONE, g->replica[i].node, width);
+                print_replica(out, g, &g->replica[i]);
         }
 }
 
-static void print_last_failover_drill(const struct styled_output *p, const struct view_drill *d, int indent)
+static void print_last_failover_drill(const struct styled_output *out, const struct view_drill *d, int indent)
 {
         char age[AGE_TEXT_SIZE], outage[AGE_TEXT_SIZE];
 
         if (!d->since_us)
                 return;
-        print_spaces(p, indent);
-        fputs("last failover drill ", p->to);
-        fprintf(p->to, "%s ago, ", view_format_age(d->age_us, age));
-        text_print_sanitized(p->to, d->from);
-        fputs(" to ", p->to);
-        text_print_sanitized(p->to, d->to);
-        fprintf(p->to, ": outage of %s\n", view_format_age(d->outage_us, outage));
+        print_spaces(out, indent);
+        fputs("last failover drill ", out->to);
+        fprintf(out->to, "%s ago, ", view_format_age(d->age_us, age));
+        text_print_sanitized(out->to, d->from);
+        fputs(" to ", out->to);
+        text_print_sanitized(out->to, d->to);
+        fprintf(out->to, ": outage of %s\n", view_format_age(d->outage_us, outage));
 }
 
-static void print_kept_connections(const struct styled_output *p, const struct view_group *g, int indent)
+static void print_kept_connections(const struct styled_output *out, const struct view_group *g, int indent)
 {
         if (g->kept_connections == 0)
                 return;
-        print_spaces(p, indent);
-        fprintf(p->to, "%u earlier %s on ", g->kept_connections,
+        print_spaces(out, indent);
+        fprintf(out->to, "%u earlier %s on ", g->kept_connections,
                 g->kept_connections == 1 ? "connection continues" : "connections continue");
-        text_print_sanitized(p->to, g->kept_on);
-        fputc('\n', p->to);
+        text_print_sanitized(out->to, g->kept_on);
+        fputc('\n', out->to);
 }
 
-static void print_failure(const struct styled_output *p, const struct view_group *g, int indent)
+static void print_failure(const struct styled_output *out, const struct view_group *g, int indent)
 {
         if (!g->failed_on[0])
                 return;
-        print_spaces(p, indent);
-        fputs("failed on ", p->to);
-        print_styled(p, STYLE_BAD, g->failed_on);
-        fputs("; see 'haven events --all ", p->to);
-        text_print_sanitized(p->to, g->name);
-        fputs("', fix the cause, then run 'haven clear ", p->to);
-        text_print_sanitized(p->to, g->name);
-        fputs("'\n", p->to);
+        print_spaces(out, indent);
+        fputs("failed on ", out->to);
+        print_styled(out, STYLE_BAD, g->failed_on);
+        fputs("; see 'haven events --all ", out->to);
+        text_print_sanitized(out->to, g->name);
+        fputs("', fix the cause, then run 'haven clear ", out->to);
+        text_print_sanitized(out->to, g->name);
+        fputs("'\n", out->to);
         if (!g->failure[0])
                 return;
-        print_spaces(p, indent);
-        fputs("last error on this node: ", p->to);
-        text_print_sanitized(p->to, g->failure);
-        fputc('\n', p->to);
+        print_spaces(out, indent);
+        fputs("last error on this node: ", out->to);
+        text_print_sanitized(out->to, g->failure);
+        fputc('\n', out->to);
 }
 
-static void print_failover_forecast(const struct styled_output *p, const struct view_failover_forecast *s,
-                                    int indent)
+static void print_failover_forecast(const struct styled_output *out,
+                                    const struct view_failover_forecast *forecast, int indent)
 {
-        if (!s->node[0] && !s->text[0])
+        if (!forecast->node[0] && !forecast->text[0])
                 return;
-        print_spaces(p, indent);
-        if (s->answer == SURVIVES_YES) {
-                fputs("would fail over to ", p->to);
-                text_print_sanitized(p->to, s->node);
+        print_spaces(out, indent);
+        if (forecast->answer == SURVIVES_YES) {
+                fputs("would fail over to ", out->to);
+                text_print_sanitized(out->to, forecast->node);
         } else {
-                print_styled(p, STYLE_WARN,
-                             s->answer == SURVIVES_NO ? "would not fail over: " : "failover is uncertain: ");
-                text_print_sanitized(p->to, s->text);
+                print_styled(out, STYLE_WARN,
+                             forecast->answer == SURVIVES_NO ? "would not fail over: "
+                                                             : "failover is uncertain: ");
+                text_print_sanitized(out->to, forecast->text);
         }
-        fputc('\n', p->to);
-        if (!s->unverified[0])
+        fputc('\n', out->to);
+        if (!forecast->unverified[0])
                 return;
-        print_spaces(p, indent);
-        fputs("not verified: ", p->to);
-        text_print_sanitized(p->to, s->unverified);
-        fputc('\n', p->to);
+        print_spaces(out, indent);
+        fputs("not verified: ", out->to);
+        text_print_sanitized(out->to, forecast->unverified);
+        fputc('\n', out->to);
 }
 
 /* Prints why the group cannot be frozen during a short fault, but only if its own settings would allow
  * freezing. `haven explain` shows the reason in all cases. */
-static void print_why_group_cannot_freeze(const struct styled_output *p, const struct view_freeze_forecast *f,
-                                          int indent)
+static void print_why_group_cannot_freeze(const struct styled_output *out,
+                                          const struct view_freeze_forecast *f, int indent)
 {
         if (!f->configured || f->possible)
                 return;
-        print_spaces(p, indent);
-        fputs("cannot be frozen, so a short disturbance restarts the group: ", p->to);
-        text_print_sanitized(p->to, f->text);
-        fputc('\n', p->to);
+        print_spaces(out, indent);
+        fputs("cannot be frozen, so a short disturbance restarts the group: ", out->to);
+        text_print_sanitized(out->to, f->text);
+        fputc('\n', out->to);
 }
 
 /* Returns true if the status should say that the group is "on" its assigned node. This is omitted when there
@@ -522,56 +524,56 @@ static bool is_group_plain(const struct view *v, const struct view_group *g)
         return plain;
 }
 
-static void print_plain_resources(const struct styled_output *p, const struct view_group *g, int indent)
+static void print_plain_resources(const struct styled_output *out, const struct view_group *g, int indent)
 {
-        print_spaces(p, indent);
+        print_spaces(out, indent);
         for (int i = 0; i < g->resource_count; i++) {
-                fputs(i > 0 ? ", " : "", p->to);
-                text_print_sanitized(p->to, g->resource[i].name);
+                fputs(i > 0 ? ", " : "", out->to);
+                text_print_sanitized(out->to, g->resource[i].name);
         }
         for (int i = 0; i < g->check_count; i++) {
-                fputs(i > 0 ? ", check " : "; check ", p->to);
-                text_print_sanitized(p->to, g->check[i].name);
-                fputc(' ', p->to);
-                print_styled(p, STYLE_GOOD, "up");
+                fputs(i > 0 ? ", check " : "; check ", out->to);
+                text_print_sanitized(out->to, g->check[i].name);
+                fputc(' ', out->to);
+                print_styled(out, STYLE_GOOD, "up");
         }
-        fputc('\n', p->to);
+        fputc('\n', out->to);
 }
 
-static void print_group(const struct styled_output *p, const struct view_group *g, int width, bool plain)
+static void print_group(const struct styled_output *out, const struct view_group *g, int width, bool plain)
 {
         char age[AGE_TEXT_SIZE];
         int indent = 2 + width + 2 + 8 + 2;
         bool rest = g->node[0] || g->text[0];
 
-        fputs("  ", p->to);
-        print_cell(p, STYLE_NONE, g->name, width);
-        print_styled(p, print_style_for_state(g->state), g->state);
+        fputs("  ", out->to);
+        print_cell(out, STYLE_NONE, g->name, width);
+        print_styled(out, print_style_for_state(g->state), g->state);
         if (rest)
-                print_spaces(p, 8 - (int)strlen(g->state) + 2);
+                print_spaces(out, 8 - (int)strlen(g->state) + 2);
         if (should_show_owner(g)) {
-                fputs("on ", p->to);
-                text_print_sanitized(p->to, g->node);
+                fputs("on ", out->to);
+                text_print_sanitized(out->to, g->node);
                 if (g->age_us >= 0)
-                        fprintf(p->to, " for %s", view_format_age(g->age_us, age));
+                        fprintf(out->to, " for %s", view_format_age(g->age_us, age));
         }
         if (g->text[0]) {
-                fputs(should_show_owner(g) ? "; " : "", p->to);
-                text_print_sanitized(p->to, g->text);
+                fputs(should_show_owner(g) ? "; " : "", out->to);
+                text_print_sanitized(out->to, g->text);
         }
-        fputc('\n', p->to);
-        print_kept_connections(p, g, indent);
-        print_failure(p, g, indent);
-        print_last_failover_drill(p, &g->drill, indent);
+        fputc('\n', out->to);
+        print_kept_connections(out, g, indent);
+        print_failure(out, g, indent);
+        print_last_failover_drill(out, &g->drill, indent);
         if (plain)
-                print_plain_resources(p, g, indent);
+                print_plain_resources(out, g, indent);
         else if (has_resource_states(g, ""))
-                print_resources(p, g, indent);
+                print_resources(out, g, indent);
         if (!plain && has_resource_states(g, "stopped"))
-                print_group_checks(p, g, indent);
-        print_replicas(p, g, indent);
-        print_failover_forecast(p, &g->forecast, indent);
-        print_why_group_cannot_freeze(p, &g->freezing, indent);
+                print_group_checks(out, g, indent);
+        print_replicas(out, g, indent);
+        print_failover_forecast(out, &g->forecast, indent);
+        print_why_group_cannot_freeze(out, &g->freezing, indent);
 }
 
 const char *view_packet_rejection_hint(const char *reason)
@@ -606,94 +608,94 @@ const char *view_packet_rejection_hint(const char *reason)
         return NULL;
 }
 
-static void print_rejected_packets(const struct styled_output *p, const struct view *v)
+static void print_rejected_packets(const struct styled_output *out, const struct view *v)
 {
         int width = 0;
 
         for (int i = 0; i < v->refusal_count; i++)
                 width = print_widen_column(width, v->refusal[i].reason);
-        fputc('\n', p->to);
-        print_heading(p, "refused packets");
+        fputc('\n', out->to);
+        print_heading(out, "refused packets");
         for (int i = 0; i < v->refusal_count; i++) {
-                fputs("  ", p->to);
-                print_cell(p, STYLE_WARN, v->refusal[i].reason, width);
-                fprintf(p->to, "%8llu", (unsigned long long)v->refusal[i].count);
+                fputs("  ", out->to);
+                print_cell(out, STYLE_WARN, v->refusal[i].reason, width);
+                fprintf(out->to, "%8llu", (unsigned long long)v->refusal[i].count);
                 if (v->refusal[i].last_from[0]) {
-                        fputs("  last from ", p->to);
-                        text_print_sanitized(p->to, v->refusal[i].last_from);
+                        fputs("  last from ", out->to);
+                        text_print_sanitized(out->to, v->refusal[i].last_from);
                 }
                 const char *hint = view_packet_rejection_hint(v->refusal[i].reason);
                 if (hint)
-                        fprintf(p->to, "  (%s)", hint);
-                fputc('\n', p->to);
+                        fprintf(out->to, "  (%s)", hint);
+                fputc('\n', out->to);
         }
 }
 
-static void print_locks(const struct styled_output *p, const struct view *v, int width)
+static void print_locks(const struct styled_output *out, const struct view *v, int width)
 {
         if (v->lock_count > 0) {
-                fputc('\n', p->to);
-                print_heading(p, "locks");
+                fputc('\n', out->to);
+                print_heading(out, "locks");
         }
         for (int i = 0; i < v->lock_count; i++) {
                 const struct view_lock *l = &v->lock[i];
-                fputs("  ", p->to);
-                print_cell(p, STYLE_NONE, l->name, width);
+                fputs("  ", out->to);
+                print_cell(out, STYLE_NONE, l->name, width);
                 if (!v->quorum_held) {
-                        fputs("unknown: no quorum\n", p->to);
+                        fputs("unknown: no quorum\n", out->to);
                         continue;
                 }
-                fputs(l->node[0] ? "held on " : "free", p->to);
-                text_print_sanitized(p->to, l->node);
+                fputs(l->node[0] ? "held on " : "free", out->to);
+                text_print_sanitized(out->to, l->node);
                 if (l->waiting[0])
-                        fputs("; programs are waiting for this lock on ", p->to);
-                text_print_sanitized(p->to, l->waiting);
-                fputc('\n', p->to);
+                        fputs("; programs are waiting for this lock on ", out->to);
+                text_print_sanitized(out->to, l->waiting);
+                fputc('\n', out->to);
         }
 }
 
-static void print_watch(const struct styled_output *p, const struct view_watch *w, int width)
+static void print_watch(const struct styled_output *out, const struct view_watch *w, int width)
 {
-        fputs("  ", p->to);
-        print_cell(p, STYLE_NONE, w->name, width);
+        fputs("  ", out->to);
+        print_cell(out, STYLE_NONE, w->name, width);
         if (w->node[0] == '\0') {
-                print_styled(p, STYLE_WARN, "not running on any node");
-                fputc('\n', p->to);
+                print_styled(out, STYLE_WARN, "not running on any node");
+                fputc('\n', out->to);
                 return;
         }
-        fprintf(p->to, "%d up", w->up);
+        fprintf(out->to, "%d up", w->up);
         if (w->down > 0) {
                 char down[24];
                 snprintf(down, sizeof(down), "%d down", w->down);
-                fputs(", ", p->to);
-                print_styled(p, STYLE_BAD, down);
+                fputs(", ", out->to);
+                print_styled(out, STYLE_BAD, down);
         }
         if (w->unknown > 0)
-                fprintf(p->to, ", %d unknown", w->unknown);
-        fputs(", checked by ", p->to);
-        text_print_sanitized(p->to, w->node);
+                fprintf(out->to, ", %d unknown", w->unknown);
+        fputs(", checked by ", out->to);
+        text_print_sanitized(out->to, w->node);
         if (w->text[0]) {
-                fputc('\n', p->to);
-                print_spaces(p, 2 + width + 2);
-                text_print_sanitized(p->to, w->text);
+                fputc('\n', out->to);
+                print_spaces(out, 2 + width + 2);
+                text_print_sanitized(out->to, w->text);
         }
-        fputc('\n', p->to);
+        fputc('\n', out->to);
 }
 
-static void print_watches(const struct styled_output *p, const struct view *v, int width)
+static void print_watches(const struct styled_output *out, const struct view *v, int width)
 {
         if (v->watch_count > 0) {
-                fputc('\n', p->to);
-                print_heading(p, "watches");
+                fputc('\n', out->to);
+                print_heading(out, "watches");
         }
         for (int i = 0; i < v->watch_count; i++)
-                print_watch(p, &v->watch[i], width);
+                print_watch(out, &v->watch[i], width);
         if (v->alerts_text[0]) {
-                fputc('\n', p->to);
-                print_styled(p, STYLE_BAD, "alerts not delivered");
-                fputs(": ", p->to);
-                text_print_sanitized(p->to, v->alerts_text);
-                fputc('\n', p->to);
+                fputc('\n', out->to);
+                print_styled(out, STYLE_BAD, "alerts not delivered");
+                fputs(": ", out->to);
+                text_print_sanitized(out->to, v->alerts_text);
+                fputc('\n', out->to);
         }
 }
 

@@ -26,7 +26,7 @@ static const struct {
          "cable, switch, address and firewall"},
 };
 
-static void print_link_row(const struct styled_output *p, const struct view_node *n,
+static void print_link_row(const struct styled_output *out, const struct view_node *n,
                            const struct view_link *link, int node_width, int link_width)
 {
         const char *we_hear = "?", *they_hear = "?", *remark = NULL;
@@ -40,17 +40,17 @@ static void print_link_row(const struct styled_output *p, const struct view_node
                 they_hear = link_directions[i].they_hear;
                 remark = link_directions[i].remark;
         }
-        fputs("  ", p->to);
-        print_cell(p, STYLE_NONE, n->name, node_width);
-        print_cell(p, STYLE_NONE, link->name, link_width);
-        print_cell(p, we_hear[0] == 'n' ? STYLE_BAD : STYLE_NONE, we_hear, 10);
-        print_cell(p, they_hear[0] == 'n' ? STYLE_BAD : STYLE_NONE, they_hear, 10);
-        print_cell(p, tint, link->state, 11);
-        fputs(print_format_last_heartbeat(link->silent_us, heard, sizeof(heard)), p->to);
-        fputc('\n', p->to);
+        fputs("  ", out->to);
+        print_cell(out, STYLE_NONE, n->name, node_width);
+        print_cell(out, STYLE_NONE, link->name, link_width);
+        print_cell(out, we_hear[0] == 'n' ? STYLE_BAD : STYLE_NONE, we_hear, 10);
+        print_cell(out, they_hear[0] == 'n' ? STYLE_BAD : STYLE_NONE, they_hear, 10);
+        print_cell(out, tint, link->state, 11);
+        fputs(print_format_last_heartbeat(link->silent_us, heard, sizeof(heard)), out->to);
+        fputc('\n', out->to);
         if (remark) {
-                print_spaces(p, 2 + node_width + 2);
-                fprintf(p->to, "^ %s\n", remark);
+                print_spaces(out, 2 + node_width + 2);
+                fprintf(out->to, "^ %s\n", remark);
         }
 }
 

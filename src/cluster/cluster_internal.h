@@ -92,7 +92,7 @@ enum cluster_arbiter_type arbiter_active_type(const struct cluster *c);
 #define FORCED_TERM_INCREMENT 256
 /* Handles a command to which no leader has replied. Returns true if the quorum has been forced, so that the
  * next leader can complete the command. Otherwise *ret_error is the command's result. */
-bool forced_quorum_confirm_off(struct cluster *c, const struct cluster_command *o,
+bool forced_quorum_confirm_off(struct cluster *c, const struct cluster_command *command,
                                enum command_error *ret_error);
 /* Forgets a confirmation when the node is heard again or the quorum is back. */
 void forced_quorum_update(struct cluster *c);
@@ -220,7 +220,7 @@ void leader_on_voters_changed(struct cluster *c);
 
 /* groups/reports.c */
 uint64_t cluster_node_boot_count(const struct cluster *c, uint8_t node);
-bool group_report_is_released(const struct group_report *h, struct epoch epoch);
+bool group_report_is_released(const struct group_report *report, struct epoch epoch);
 /* Pass this to peer_has_released() if the owner's boot count is unknown. A reboot then proves nothing, and
  * only the peer's report that the epoch has ended counts. */
 #define BOOT_COUNT_UNKNOWN 0
@@ -407,7 +407,7 @@ void fencing_assume_active_after_commit(struct cluster *c);
  * weak arbiter replaced that node's vote in the last commit. */
 bool fencing_has_split_brain_risk(const struct cluster *c, uint8_t g);
 void fencing_on_result(struct cluster *c, const struct cluster_event *event);
-enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *o);
+enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *command);
 /* Returns whether the node is confirmed to be off, and is not known to have booted again. */
 bool fencing_is_node_off(const struct cluster *c, uint8_t node);
 /* Returns a phrase that says why the former owner has certainly stopped (fencing or watchdog), or NULL. */
@@ -497,17 +497,17 @@ struct group_ownership ownership_initial_state(const struct cluster *c, const st
 void maintenance_track_never_managed(struct cluster *c, uint8_t g);
 /* Returns whether a node that is online runs a release below FEATURE_MAINTENANCE. */
 bool maintenance_is_unsupported(const struct cluster *c);
-enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *o);
+enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *command);
 /* Adjusts the displayed state and reason of a group that is suspended for maintenance, so that the status
  * does not announce a start or a failover that will not happen. */
 enum group_state maintenance_adjust_status(const struct cluster *c, uint8_t g, enum group_state state,
                                            struct state_reason *r);
 
 /* groups/unconfigured.c */
-void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *t);
+void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *ownership);
 /* If the group was removed from the configuration and has been added again, copies its highest ended epoch to
  * t->sealed. */
-void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *t);
+void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *ownership);
 bool unconfigured_is_any_group_running(const struct cluster *c);
 void unconfigured_fill_shared_state(const struct cluster *c, struct cluster_shared_state *p);
 void unconfigured_fill_message(const struct cluster *c, struct message *m);

@@ -115,20 +115,21 @@ static enum command_error apply_accept_loss(struct cluster *c, uint8_t g, uint8_
         return error;
 }
 
-static enum command_error apply_group_command(struct cluster *c, const struct cluster_command *o)
+static enum command_error apply_group_command(struct cluster *c, const struct cluster_command *command)
 {
-        int g = cluster_group_index(c, o->group);
+        int g = cluster_group_index(c, command->group);
 
-        if (g < 0 || !document_find_group(&c->state.document, o->group))
+        if (g < 0 || !document_find_group(&c->state.document, command->group))
                 return COMMAND_ERR_UNKNOWN_TARGET;
         if (is_lock(c, (uint8_t)g))
-                return o->type == COMMAND_CLEAR ? lock_revoke(c, (uint8_t)g) : COMMAND_ERR_UNKNOWN_TARGET;
-        if (o->type == COMMAND_MOVE)
-                return apply_move(c, (uint8_t)g, o->node);
-        if (o->type == COMMAND_ACCEPT_LOSS)
-                return apply_accept_loss(c, (uint8_t)g, o->node);
-        struct assignment *a = document_find_group(document_edit(c), o->group);
-        switch (o->type) {
+                return command->type == COMMAND_CLEAR ? lock_revoke(c, (uint8_t)g)
+                                                      : COMMAND_ERR_UNKNOWN_TARGET;
+        if (command->type == COMMAND_MOVE)
+                return apply_move(c, (uint8_t)g, command->node);
+        if (command->type == COMMAND_ACCEPT_LOSS)
+                return apply_accept_loss(c, (uint8_t)g, command->node);
+        struct assignment *a = document_find_group(document_edit(c), command->group);
+        switch (command->type) {
         case COMMAND_STOP: a->admin = GROUP_DISABLED; break;
         case COMMAND_START: a->admin = GROUP_ENABLED; break;
         default: /* COMMAND_CLEAR */
@@ -143,55 +144,55 @@ static enum command_error apply_group_command(struct cluster *c, const struct cl
         return COMMAND_OK;
 }
 
-static enum command_error apply_node_command(struct cluster *c, const struct cluster_command *o)
+static enum command_error apply_node_command(struct cluster *c, const struct cluster_command *command)
 {
-        if (o->node >= c->settings->node_count)
+        if (command->node >= c->settings->node_count)
                 return COMMAND_ERR_UNKNOWN_TARGET;
-        struct member *m = &document_edit(c)->member[o->node];
-        m->standby = o->type == COMMAND_STANDBY;
-        m->standby_left = m->standby ? o->duration : SPAN_ZERO;
-        c->standby_since[o->node] = c->now;
+        struct member *m = &document_edit(c)->member[command->node];
+        m->standby = command->type == COMMAND_STANDBY;
+        m->standby_left = m->standby ? command->duration : SPAN_ZERO;
+        c->standby_since[command->node] = c->now;
         cluster_log(c, EVENT_COMMAND, m->standby ? CODE_STANDBY_STARTED : CODE_STANDBY_ENDED,
-                    cluster_node_name(c, o->node), "%s",
+                    cluster_node_name(c, command->node), "%s",
                     m->standby ? "put in standby by an operator; its groups move to other nodes"
                                : "brought online by an operator");
         return COMMAND_OK;
 }
 
-static enum command_error apply_maintenance(struct cluster *c, const struct cluster_command *o)
+static enum command_error apply_maintenance(struct cluster *c, const struct cluster_command *command)
 {
         struct document *d = document_edit(c);
 
-        d->maintenance = o->type == COMMAND_MAINTENANCE_ON;
-        d->maintenance_left = d->maintenance ? o->duration : SPAN_ZERO;
+        d->maintenance = command->type == COMMAND_MAINTENANCE_ON;
+        d->maintenance_left = d->maintenance ? command->duration : SPAN_ZERO;
         c->maintenance_since = c->now;
         return COMMAND_OK;
 }
 
-static enum command_error apply_command(struct cluster *c, const struct cluster_command *o)
+static enum command_error apply_command(struct cluster *c, const struct cluster_command *command)
 {
         /* The sender has made the same prediction, but did not know of simultaneous commands on other nodes. */
         struct planned_obstacle obstacle =
-                o->checked ? planned_predict_command(c, o) : (struct planned_obstacle){0};
+                command->checked ? planned_predict_command(c, command) : (struct planned_obstacle){0};
 
         if (obstacle.groups && !obstacle.temporary)
                 return COMMAND_ERR_OUTAGE;
-        switch (o->type) {
+        switch (command->type) {
         case COMMAND_MOVE:
         case COMMAND_STOP:
         case COMMAND_START:
         case COMMAND_CLEAR:
-        case COMMAND_ACCEPT_LOSS: return apply_group_command(c, o);
+        case COMMAND_ACCEPT_LOSS: return apply_group_command(c, command);
         case COMMAND_STANDBY:
-        case COMMAND_ONLINE: return apply_node_command(c, o);
+        case COMMAND_ONLINE: return apply_node_command(c, command);
         case COMMAND_MAINTENANCE_ON:
-        case COMMAND_MAINTENANCE_OFF: return apply_maintenance(c, o);
+        case COMMAND_MAINTENANCE_OFF: return apply_maintenance(c, command);
         case COMMAND_GROUP_MAINTENANCE_ON:
         case COMMAND_GROUP_MAINTENANCE_OFF:
         case COMMAND_NODE_MAINTENANCE_ON:
-        case COMMAND_NODE_MAINTENANCE_OFF: return maintenance_apply_command(c, o);
+        case COMMAND_NODE_MAINTENANCE_OFF: return maintenance_apply_command(c, command);
         case COMMAND_FENCE:
-        case COMMAND_CONFIRM_OFF: return fencing_apply_command(c, o);
+        case COMMAND_CONFIRM_OFF: return fencing_apply_command(c, command);
         case COMMAND_NONE: return COMMAND_ERR_UNKNOWN_TARGET;
         }
         return COMMAND_ERR_UNKNOWN_TARGET;
@@ -205,10 +206,11 @@ static bool can_apply_command(const struct cluster *c)
 
 /* Resigns if the command is to fence this leader, because a leader cannot fence itself. It sends no reply, so
  * the sender repeats the command to the next leader. */
-static bool resign_to_be_fenced(struct cluster *c, uint8_t from, const struct cluster_command *o)
+static bool resign_to_be_fenced(struct cluster *c, uint8_t from, const struct cluster_command *command)
 {
-        if (o->type != COMMAND_FENCE || !is_self(c, o->node) || !(c->settings->fenceable & 1ULL << o->node) ||
-            !is_voter(c, from) || !peer_is_valid_voter(c, from) || c->peer[from].status.leaving)
+        if (command->type != COMMAND_FENCE || !is_self(c, command->node) ||
+            !(c->settings->fenceable & 1ULL << command->node) || !is_voter(c, from) ||
+            !peer_is_valid_voter(c, from) || c->peer[from].status.leaving)
                 return false;
         election_step_down(c, "an operator requested that this node be fenced");
         c->resigned = true;

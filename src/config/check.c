@@ -68,9 +68,9 @@ static const struct config_setting *const *settings_for_type(enum check_type kin
         return to;
 }
 
-static bool is_common_setting(const struct config_setting *w)
+static bool is_common_setting(const struct config_setting *setting)
 {
-        return strcmp(w->section, "check") == 0;
+        return strcmp(setting->section, "check") == 0;
 }
 
 void config_check_init(struct config_check *c, enum check_type kind)
@@ -79,10 +79,11 @@ void config_check_init(struct config_check *c, enum check_type kind)
         char why[REASON_SIZE];
 
         *c = (struct config_check){.type = kind};
-        for (const struct config_setting *const *each = settings_for_type(kind), *w; (w = *each); each++) {
-                if (!w->default_value || !w->default_value[0] || w->default_value[0] == '<')
+        for (const struct config_setting *const *each = settings_for_type(kind), *setting; (setting = *each);
+             each++) {
+                if (!setting->default_value || !setting->default_value[0] || setting->default_value[0] == '<')
                         continue;
-                int error = w->type->parse(w, &to, w->default_value, why, sizeof(why));
+                int error = setting->type->parse(setting, &to, setting->default_value, why, sizeof(why));
                 assert(!error); /* A failure means that a default in schema/check.c is invalid. */
         }
         c->quick = c->interval;
@@ -92,9 +93,10 @@ void config_check_destroy(struct config_check *c)
 {
         struct setting_target of = {.object = c};
 
-        for (const struct config_setting *const *each = settings_for_type(c->type), *w; (w = *each); each++)
-                if (w->type->destroy)
-                        w->type->destroy(w, &of);
+        for (const struct config_setting *const *each = settings_for_type(c->type), *setting;
+             (setting = *each); each++)
+                if (setting->type->destroy)
+                        setting->type->destroy(setting, &of);
 }
 
 int config_check_copy(const struct config_check *from, struct config_check *ret_copy)
@@ -117,17 +119,17 @@ int config_check_copy(const struct config_check *from, struct config_check *ret_
  * block, each setting consists of its name, the number of values, and each value as text preceded by its
  * length. */
 
-static void encode_setting(struct writer *to, const struct config_setting *w,
+static void encode_setting(struct writer *to, const struct config_setting *setting,
                            const struct setting_target *from, bool *ret_missing)
 {
         const struct config_check *c = from->object;
         struct value_strings texts = {0};
 
-        w->type->format(w, from, &texts);
+        setting->type->format(setting, from, &texts);
         if (texts.count == 0) {
-                *ret_missing |= w->required && !(w->replaced_by_socket && c->socket);
+                *ret_missing |= setting->required && !(setting->replaced_by_socket && c->socket);
         } else {
-                writer_put_text(to, w->name);
+                writer_put_text(to, setting->name);
                 writer_put_u8(to, (uint8_t)texts.count);
         }
         for (size_t i = 0; i < texts.count; i++) {
@@ -144,9 +146,10 @@ static bool encode_settings(struct writer *to, const struct config_check *c, boo
         bool missing = false;
         uint8_t *part = writer_begin_part(to);
 
-        for (const struct config_setting *const *each = settings_for_type(c->type), *w; (w = *each); each++)
-                if (is_common_setting(w) == common && strcmp(w->name, "name") != 0)
-                        encode_setting(to, w, &from, &missing);
+        for (const struct config_setting *const *each = settings_for_type(c->type), *setting;
+             (setting = *each); each++)
+                if (is_common_setting(setting) == common && strcmp(setting->name, "name") != 0)
+                        encode_setting(to, setting, &from, &missing);
         writer_end_part(to, part);
         return !missing;
 }
@@ -169,13 +172,14 @@ int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK
 
 static const struct config_setting *find_setting(enum check_type kind, const char *name)
 {
-        for (const struct config_setting *const *each = settings_for_type(kind), *w; (w = *each); each++)
-                if (strcmp(w->name, name) == 0)
-                        return w;
+        for (const struct config_setting *const *each = settings_for_type(kind), *setting; (setting = *each);
+             each++)
+                if (strcmp(setting->name, name) == 0)
+                        return setting;
         return NULL;
 }
 
-static void decode_value(struct reader *from, const struct config_setting *w, struct config_check *c)
+static void decode_value(struct reader *from, const struct config_setting *setting, struct config_check *c)
 {
         struct setting_target to = {.object = c};
         struct reader part;
@@ -190,7 +194,7 @@ static void decode_value(struct reader *from, const struct config_setting *w, st
         }
         memcpy(text, value, n);
         text[n] = '\0';
-        if (w->type->parse(w, &to, text, why, sizeof(why)) != 0)
+        if (setting->type->parse(setting, &to, text, why, sizeof(why)) != 0)
                 from->failed = true;
 }
 
@@ -205,19 +209,19 @@ static void decode_settings(struct reader *from, struct config_check *c, bool co
         while (!from->failed && reader_remaining(from) > 0) {
                 char name[NAME_SIZE];
                 reader_get_text(from, name, sizeof(name));
-                const struct config_setting *w = from->failed ? NULL : find_setting(c->type, name);
+                const struct config_setting *setting = from->failed ? NULL : find_setting(c->type, name);
                 unsigned values = reader_get_u8(from);
                 bool twice = false;
                 for (size_t i = 0; i < count; i++)
-                        twice |= seen[i] == w;
-                if (!w || twice || is_common_setting(w) != common || values == 0 ||
-                    (values > 1 && !w->is_list)) {
+                        twice |= seen[i] == setting;
+                if (!setting || twice || is_common_setting(setting) != common || values == 0 ||
+                    (values > 1 && !setting->is_list)) {
                         from->failed = true;
                         return;
                 }
-                seen[count++] = w;
+                seen[count++] = setting;
                 for (unsigned i = 0; i < values && !from->failed; i++)
-                        decode_value(from, w, c);
+                        decode_value(from, setting, c);
         }
 }
 
@@ -259,12 +263,12 @@ int config_check_decode(const uint8_t *bytes, size_t size, struct config_check *
 
 /* Describes a command check by its program and hosts. The arguments are omitted, because they may contain a
  * password. */
-static void format_command_target(const struct check_command *k, char text[static CHECK_TARGET_SIZE])
+static void format_command_target(const struct check_command *command, char text[static CHECK_TARGET_SIZE])
 {
-        const char *program = k->argv ? k->argv[0] : "", *slash = strrchr(program, '/');
+        const char *program = command->argv ? command->argv[0] : "", *slash = strrchr(program, '/');
         size_t n = (size_t)snprintf(text, CHECK_TARGET_SIZE, "command %.100s", slash ? slash + 1 : program);
 
-        for (char **h = k->hosts; h && *h && n < CHECK_TARGET_SIZE; h++)
+        for (char **h = command->hosts; h && *h && n < CHECK_TARGET_SIZE; h++)
                 n += (size_t)snprintf(text + n, CHECK_TARGET_SIZE - n, " %s", *h);
 }
 

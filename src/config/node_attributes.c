@@ -72,10 +72,10 @@ static const char *find_attribute_value(char *const *attributes, const struct at
         return NULL;
 }
 
-static int parse_attributes(const struct config_setting *w, const struct setting_target *to, const char *text,
-                            char *why, size_t size)
+static int parse_attributes(const struct config_setting *setting, const struct setting_target *to,
+                            const char *text, char *why, size_t size)
 {
-        char ***list = SETTING_FIELD(char **, w, to);
+        char ***list = SETTING_FIELD(char **, setting, to);
         struct attribute_condition c;
 
         if (!parse_condition(text, &c) || c.accepted_results != COMPARE_EQUAL) {
@@ -93,7 +93,7 @@ static int parse_attributes(const struct config_setting *w, const struct setting
 
 const struct value_type value_type_attributes = {"attributes", parse_attributes, config_list_format};
 
-static int parse_condition_setting(const struct config_setting *w, const struct setting_target *to,
+static int parse_condition_setting(const struct config_setting *setting, const struct setting_target *to,
                                    const char *text, char *why, size_t size)
 {
         struct attribute_condition c;
@@ -124,7 +124,7 @@ static int parse_condition_setting(const struct config_setting *w, const struct 
                         (int)c.length, c.name);
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, ATTRIBUTES_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, ATTRIBUTES_MAX, why, size);
 }
 
 const struct value_type value_type_conditions = {"conditions", parse_condition_setting, config_list_format};

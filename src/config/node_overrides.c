@@ -58,10 +58,10 @@ static int validate_interface_name(const char *text, char *why, size_t size)
                                        &(struct setting_target){.object = name}, text, why, size);
 }
 
-static int parse_interface_mapping(const struct config_setting *w, const struct setting_target *to,
+static int parse_interface_mapping(const struct config_setting *setting, const struct setting_target *to,
                                    const char *text, char *why, size_t size)
 {
-        char ***list = SETTING_FIELD(char **, w, to), name[2 * IFNAMSIZ];
+        char ***list = SETTING_FIELD(char **, setting, to), name[2 * IFNAMSIZ];
         char *own = text_copy(name, sizeof(name), text) ? strchr(name, '=') : NULL;
 
         if (own)
@@ -85,7 +85,7 @@ static int parse_interface_mapping(const struct config_setting *w, const struct 
 const struct value_type value_type_interface_names = {"pairs of interface names", parse_interface_mapping,
                                                       config_list_format};
 
-static int parse_interface_pattern(const struct config_setting *w, const struct setting_target *to,
+static int parse_interface_pattern(const struct config_setting *setting, const struct setting_target *to,
                                    const char *text, char *why, size_t size)
 {
         if (strpbrk(text, "/: \t")) {
@@ -99,7 +99,7 @@ static int parse_interface_pattern(const struct config_setting *w, const struct 
                         "matches lo, which always requires the filter; use a narrower pattern such as \"tap*\", or set 'gate = off'");
                 return -EINVAL;
         }
-        return value_type_string_list.parse(w, to, text, why, size);
+        return value_type_string_list.parse(setting, to, text, why, size);
 }
 
 const struct value_type value_type_gate_patterns = {"patterns of interface names", parse_interface_pattern,

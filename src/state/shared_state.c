@@ -35,7 +35,7 @@ static struct shared_state *map_memfd(int fd)
 
 int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd)
 {
-        struct shared_state *l = NULL;
+        struct shared_state *shared = NULL;
         int fd = memfd_create("haven-ledger", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 
         if (fd == -1)
@@ -44,20 +44,20 @@ int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *re
          * another one uses it. */
         if (ftruncate(fd, SHARED_STATE_SIZE) == 0 &&
             fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0)
-                l = map_memfd(fd);
-        if (!l) {
+                shared = map_memfd(fd);
+        if (!shared) {
                 int error = -errno;
                 close(fd);
                 return error;
         }
-        l->magic = SHARED_STATE_MAGIC;
-        l->version = SHARED_STATE_VERSION;
-        l->boot = boot;
-        l->last_ack_us = instant_now().us;
-        l->wake_fd = -1;
-        l->has_extra_addresses = 1;
-        l->can_detach = true;
-        *ret_ledger = l;
+        shared->magic = SHARED_STATE_MAGIC;
+        shared->version = SHARED_STATE_VERSION;
+        shared->boot = boot;
+        shared->last_ack_us = instant_now().us;
+        shared->wake_fd = -1;
+        shared->has_extra_addresses = 1;
+        shared->can_detach = true;
+        *ret_ledger = shared;
         *ret_fd = fd;
         return 0;
 }
@@ -70,22 +70,23 @@ int shared_state_map(int fd, struct shared_state **ret_ledger)
                 return -errno;
         if (st.st_size != SHARED_STATE_SIZE)
                 return -EBADMSG;
-        struct shared_state *l = map_memfd(fd);
-        if (!l)
+        struct shared_state *shared = map_memfd(fd);
+        if (!shared)
                 return -errno;
-        if (l->magic != SHARED_STATE_MAGIC || l->version == 0 || l->version > SHARED_STATE_VERSION) {
-                shared_state_unmap(l);
+        if (shared->magic != SHARED_STATE_MAGIC || shared->version == 0 ||
+            shared->version > SHARED_STATE_VERSION) {
+                shared_state_unmap(shared);
                 return -EBADMSG;
         }
-        l->version = SHARED_STATE_VERSION; /* The fields that the earlier layout lacked are zero. */
-        *ret_ledger = l;
+        shared->version = SHARED_STATE_VERSION; /* The fields that the earlier layout lacked are zero. */
+        *ret_ledger = shared;
         return 0;
 }
 
-void shared_state_unmap(struct shared_state *l)
+void shared_state_unmap(struct shared_state *shared)
 {
-        if (l)
-                munmap(l, SHARED_STATE_SIZE);
+        if (shared)
+                munmap(shared, SHARED_STATE_SIZE);
 }
 
 static bool compare_and_swap_state(_Atomic uint32_t *state, enum shared_entry_state from,
@@ -103,18 +104,18 @@ static bool is_epoch_newer(struct epoch a, struct epoch b)
 
 /* The supervisor does not watch for lease expiry while this node holds no group or address. It must therefore
  * be woken when the node begins to hold one. */
-static void wake_supervisor(const struct shared_state *l)
+static void wake_supervisor(const struct shared_state *shared)
 {
-        if (l->wake_fd != -1)
-                eventfd_write(l->wake_fd, 1); /* This fails only if a wakeup is already pending. */
+        if (shared->wake_fd != -1)
+                eventfd_write(shared->wake_fd, 1); /* This fails only if a wakeup is already pending. */
 }
 
-static bool should_evict_first(const struct shared_state *l, const struct shared_group *a,
+static bool should_evict_first(const struct shared_state *shared, const struct shared_group *a,
                                const struct shared_group *b)
 {
-        bool lock = l->lock[a - l->group][0] != '\0';
+        bool lock = shared->lock[a - shared->group][0] != '\0';
 
-        if (lock != (l->lock[b - l->group][0] != '\0'))
+        if (lock != (shared->lock[b - shared->group][0] != '\0'))
                 return lock;
         return is_epoch_newer((struct epoch){b->sealed_term, b->sealed_n},
                               (struct epoch){a->sealed_term, a->sealed_n});
@@ -127,47 +128,47 @@ static bool should_evict_first(const struct shared_state *l, const struct shared
  * newest sealed epoch of all locks applies to each of them (rule 36). Among groups, the one with the oldest
  * sealed epoch is chosen, because it is the most likely to have been removed from the configuration. If it is
  * still configured, haven-core records its sealed epoch again at the next event. */
-static struct shared_group *find_entry_to_evict(struct shared_state *l)
+static struct shared_group *find_entry_to_evict(struct shared_state *shared)
 {
         struct shared_group *oldest = NULL;
 
         for (size_t i = 0; i < GROUPS_MAX; i++) {
-                struct shared_group *g = &l->group[i];
+                struct shared_group *g = &shared->group[i];
                 if (shared_entry_get_state(&g->state) == SHARED_ENTRY_FREE && g->ownership == 0 &&
-                    (!oldest || should_evict_first(l, g, oldest)))
+                    (!oldest || should_evict_first(shared, g, oldest)))
                         oldest = g;
         }
         return oldest;
 }
 
-struct shared_group *shared_group_find_or_add(struct shared_state *l, uint32_t group)
+struct shared_group *shared_group_find_or_add(struct shared_state *shared, uint32_t group)
 {
         struct shared_group *unused = NULL;
 
         for (size_t i = 0; i < GROUPS_MAX; i++) {
-                if (l->group[i].group == group)
-                        return &l->group[i];
-                if (l->group[i].group == 0 && !unused)
-                        unused = &l->group[i];
+                if (shared->group[i].group == group)
+                        return &shared->group[i];
+                if (shared->group[i].group == 0 && !unused)
+                        unused = &shared->group[i];
         }
-        if (!unused && (unused = find_entry_to_evict(l)) != NULL) {
+        if (!unused && (unused = find_entry_to_evict(shared)) != NULL) {
                 unused->epoch_term = unused->epoch_n = 0;
                 unused->sealed_term = unused->sealed_n = 0;
-                *shared_group_sync_set_request(l, unused) = (struct shared_sync_set_request){0};
-                l->lock[unused - l->group][0] = '\0';
+                *shared_group_sync_set_request(shared, unused) = (struct shared_sync_set_request){0};
+                shared->lock[unused - shared->group][0] = '\0';
         }
         if (unused)
                 unused->group = group;
         return unused;
 }
 
-struct shared_sync_set_request *shared_group_sync_set_request(struct shared_state *l,
+struct shared_sync_set_request *shared_group_sync_set_request(struct shared_state *shared,
                                                               const struct shared_group *g)
 {
-        return &l->sync_request[g - l->group];
+        return &shared->sync_request[g - shared->group];
 }
 
-bool shared_group_mark_held(struct shared_state *l, struct shared_group *g, struct epoch epoch)
+bool shared_group_mark_held(struct shared_state *shared, struct shared_group *g, struct epoch epoch)
 {
         enum shared_entry_state state = shared_entry_get_state(&g->state);
 
@@ -182,7 +183,7 @@ bool shared_group_mark_held(struct shared_state *l, struct shared_group *g, stru
         g->epoch_n = epoch.n;
         if (!compare_and_swap_state(&g->state, state, SHARED_ENTRY_HELD))
                 return false;
-        wake_supervisor(l);
+        wake_supervisor(shared);
         return true;
 }
 
@@ -236,11 +237,11 @@ bool shared_group_mark_free(struct shared_group *g)
         return compare_and_swap_state(&g->state, SHARED_ENTRY_RELEASING, SHARED_ENTRY_FREE);
 }
 
-struct shared_address *shared_address_find(struct shared_state *l, const struct ip *ip, uint8_t prefix,
+struct shared_address *shared_address_find(struct shared_state *shared, const struct ip *ip, uint8_t prefix,
                                            uint32_t ifindex)
 {
-        for (size_t i = 0; i < shared_address_capacity(l); i++) {
-                struct shared_address *a = shared_address_at(l, i);
+        for (size_t i = 0; i < shared_address_capacity(shared); i++) {
+                struct shared_address *a = shared_address_at(shared, i);
                 if (shared_entry_get_state(&a->state) != SHARED_ENTRY_FREE && ip_equal(&a->ip, ip) &&
                     a->prefix == prefix && a->ifindex == ifindex)
                         return a;
@@ -248,16 +249,16 @@ struct shared_address *shared_address_find(struct shared_state *l, const struct 
         return NULL;
 }
 
-struct shared_address *shared_address_mark_held(struct shared_state *l, const struct ip *ip, uint8_t prefix,
-                                                uint32_t ifindex)
+struct shared_address *shared_address_mark_held(struct shared_state *shared, const struct ip *ip,
+                                                uint8_t prefix, uint32_t ifindex)
 {
-        struct shared_address *a = shared_address_find(l, ip, prefix, ifindex);
+        struct shared_address *a = shared_address_find(shared, ip, prefix, ifindex);
 
         if (a)
                 return shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD ? a : NULL;
-        bool watched = shared_state_has_held_entry(l);
-        for (size_t i = 0; i < shared_address_capacity(l); i++) {
-                a = shared_address_at(l, i);
+        bool watched = shared_state_has_held_entry(shared);
+        for (size_t i = 0; i < shared_address_capacity(shared); i++) {
+                a = shared_address_at(shared, i);
                 if (shared_entry_get_state(&a->state) != SHARED_ENTRY_FREE)
                         continue;
                 a->ip = *ip;
@@ -266,7 +267,7 @@ struct shared_address *shared_address_mark_held(struct shared_state *l, const st
                 if (!compare_and_swap_state(&a->state, SHARED_ENTRY_FREE, SHARED_ENTRY_HELD))
                         continue;
                 if (!watched)
-                        wake_supervisor(l);
+                        wake_supervisor(shared);
                 return a;
         }
         return NULL;
@@ -282,13 +283,13 @@ bool shared_address_mark_free(struct shared_address *a)
         return compare_and_swap_state(&a->state, SHARED_ENTRY_RELEASING, SHARED_ENTRY_FREE);
 }
 
-bool shared_state_has_held_entry(struct shared_state *l)
+bool shared_state_has_held_entry(struct shared_state *shared)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (shared_entry_get_state(&l->group[i].state) == SHARED_ENTRY_HELD)
+                if (shared_entry_get_state(&shared->group[i].state) == SHARED_ENTRY_HELD)
                         return true;
-        for (size_t i = 0; i < shared_address_capacity(l); i++)
-                if (shared_entry_get_state(&shared_address_at(l, i)->state) == SHARED_ENTRY_HELD)
+        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+                if (shared_entry_get_state(&shared_address_at(shared, i)->state) == SHARED_ENTRY_HELD)
                         return true;
         return false;
 }

@@ -158,28 +158,28 @@ int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *re
  * haven-core, and by a new supervisor after `haven restart`. Returns 0, -EBADMSG if the file has other
  * content or a newer layout, or another negative errno. */
 int shared_state_map(int fd, struct shared_state **ret_ledger);
-void shared_state_unmap(struct shared_state *l);
+void shared_state_unmap(struct shared_state *shared);
 
 /* Sets the time at which this node's cluster lease expires. Call this before marking a group or address as
  * held, because the supervisor immediately stops anything that is held under an expired lease. */
-static inline void shared_state_set_lease_end(struct shared_state *l, instant end)
+static inline void shared_state_set_lease_end(struct shared_state *shared, instant end)
 {
-        atomic_store_explicit(&l->lease_end_us, end.us, memory_order_release);
+        atomic_store_explicit(&shared->lease_end_us, end.us, memory_order_release);
 }
 
-static inline instant shared_state_lease_end(struct shared_state *l)
+static inline instant shared_state_lease_end(struct shared_state *shared)
 {
-        return (instant){atomic_load_explicit(&l->lease_end_us, memory_order_acquire)};
+        return (instant){atomic_load_explicit(&shared->lease_end_us, memory_order_acquire)};
 }
 
-static inline bool shared_state_is_detached(struct shared_state *l)
+static inline bool shared_state_is_detached(struct shared_state *shared)
 {
-        return shared_state_lease_end(l).us == INSTANT_NEVER.us;
+        return shared_state_lease_end(shared).us == INSTANT_NEVER.us;
 }
 
-static inline void shared_state_set_next_wakeup(struct shared_state *l, instant due)
+static inline void shared_state_set_next_wakeup(struct shared_state *shared, instant due)
 {
-        atomic_store_explicit(&l->next_wakeup_us, due.us, memory_order_release);
+        atomic_store_explicit(&shared->next_wakeup_us, due.us, memory_order_release);
 }
 
 static inline enum shared_entry_state shared_entry_get_state(_Atomic uint32_t *state)
@@ -189,15 +189,15 @@ static inline enum shared_entry_state shared_entry_get_state(_Atomic uint32_t *s
 
 /* Returns the group's entry in shared memory, and creates it if necessary. If the table is full, the entry of
  * a group that is not held is reused. Returns NULL if all entries are in use. Only haven-core calls this. */
-struct shared_group *shared_group_find_or_add(struct shared_state *l, uint32_t group);
+struct shared_group *shared_group_find_or_add(struct shared_state *shared, uint32_t group);
 /* Returns the stored request for synchronous replicas that belongs to the group entry `g`. */
-struct shared_sync_set_request *shared_group_sync_set_request(struct shared_state *l,
+struct shared_sync_set_request *shared_group_sync_set_request(struct shared_state *shared,
                                                               const struct shared_group *g);
 /* Records that this node runs the group in `epoch` (FREE or FROZEN becomes HELD), and wakes the supervisor.
  * Call it before any exclusive resource is started. Also returns true if the group is already held in this
  * epoch. Returns false if the group is being released or is held in another epoch, or if the epoch has
  * already ended on this node. */
-bool shared_group_mark_held(struct shared_state *l, struct shared_group *g, struct epoch epoch);
+bool shared_group_mark_held(struct shared_state *shared, struct shared_group *g, struct epoch epoch);
 /* Changes the group's entry from HELD to FROZEN. Unlike a release, this does not end the epoch, so the group
  * can resume in it. */
 void shared_group_mark_frozen(struct shared_group *g);
@@ -220,25 +220,26 @@ struct epoch shared_group_last_ended_epoch(struct shared_group *g);
 /* Returns the number of address entries that may be used. The number is lower under a supervisor from an
  * older version of haven, which would not remove the additional addresses when the lease expires.
  * shared_address_at() returns the entry with a given index. */
-static inline size_t shared_address_capacity(const struct shared_state *l)
+static inline size_t shared_address_capacity(const struct shared_state *shared)
 {
-        return SHARED_ADDRESSES_MAX + (l->has_extra_addresses ? SHARED_EXTRA_ADDRESSES_MAX : 0);
+        return SHARED_ADDRESSES_MAX + (shared->has_extra_addresses ? SHARED_EXTRA_ADDRESSES_MAX : 0);
 }
-static inline struct shared_address *shared_address_at(struct shared_state *l, size_t i)
+static inline struct shared_address *shared_address_at(struct shared_state *shared, size_t i)
 {
-        return i < SHARED_ADDRESSES_MAX ? &l->address[i] : &l->extra_address[i - SHARED_ADDRESSES_MAX];
+        return i < SHARED_ADDRESSES_MAX ? &shared->address[i]
+                                        : &shared->extra_address[i - SHARED_ADDRESSES_MAX];
 }
 
 /* Marks an address as HELD, like shared_group_mark_held(). Only haven-core calls this. Returns the entry,
  * which is unchanged if the address was already held. Returns NULL if the address is being released or the
  * table is full. */
-struct shared_address *shared_address_mark_held(struct shared_state *l, const struct ip *ip, uint8_t prefix,
-                                                uint32_t ifindex);
+struct shared_address *shared_address_mark_held(struct shared_state *shared, const struct ip *ip,
+                                                uint8_t prefix, uint32_t ifindex);
 /* Returns the entry for this address that is not FREE, or NULL. */
-struct shared_address *shared_address_find(struct shared_state *l, const struct ip *ip, uint8_t prefix,
+struct shared_address *shared_address_find(struct shared_state *shared, const struct ip *ip, uint8_t prefix,
                                            uint32_t ifindex);
 bool shared_address_begin_release(struct shared_address *a);
 bool shared_address_mark_free(struct shared_address *a);
 
 /* Returns whether any group or address is HELD. */
-bool shared_state_has_held_entry(struct shared_state *l);
+bool shared_state_has_held_entry(struct shared_state *shared);

@@ -81,9 +81,9 @@ static void unmap_status_file(struct haven *h)
 
 /* Returns false if the status file is from an earlier boot, in which case its times and groups are
  * meaningless. */
-static bool is_from_current_boot(const struct status_file *p)
+static bool is_from_current_boot(const struct status_file *file)
 {
-        char boot[sizeof(p->boot)] = {0};
+        char boot[sizeof(file->boot)] = {0};
         int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
         ssize_t n = fd == -1 ? -1 : read(fd, boot, sizeof(boot) - 1);
 
@@ -91,18 +91,18 @@ static bool is_from_current_boot(const struct status_file *p)
                 close(fd);
         if (n > 0 && boot[n - 1] == '\n')
                 boot[n - 1] = '\0';
-        return n <= 0 || strncmp(boot, p->boot, sizeof(boot)) == 0;
+        return n <= 0 || strncmp(boot, file->boot, sizeof(boot)) == 0;
 }
 
 static bool is_status_file_valid(const struct haven *h)
 {
-        const struct status_file *p = h->status_file;
+        const struct status_file *file = h->status_file;
 
-        return p->magic == STATUS_FILE_MAGIC && p->group_size >= sizeof(struct status_file_group) &&
-               p->list_size >= offsetof(struct status_file_group_list, group) +
-                                       (size_t)p->group_size * STATUS_FILE_GROUPS_MAX &&
-               h->size >= offsetof(struct status_file, list) + 2 * (size_t)p->list_size &&
-               is_from_current_boot(p);
+        return file->magic == STATUS_FILE_MAGIC && file->group_size >= sizeof(struct status_file_group) &&
+               file->list_size >= offsetof(struct status_file_group_list, group) +
+                                          (size_t)file->group_size * STATUS_FILE_GROUPS_MAX &&
+               h->size >= offsetof(struct status_file, list) + 2 * (size_t)file->list_size &&
+               is_from_current_boot(file);
 }
 
 /* Maps the status file if it exists, unless the current mapping is still valid. */
@@ -127,58 +127,60 @@ static void map_status_file(struct haven *h)
                 h->watch = inotify_add_watch(h->notify, h->path, IN_ATTRIB | IN_DONT_FOLLOW);
 }
 
-static uint32_t copy_groups(const struct status_file *p, uint32_t serial, struct status_file_group *to)
+static uint32_t copy_groups(const struct status_file *file, uint32_t serial, struct status_file_group *to)
 {
-        const char *list = (const char *)p->list + serial % 2 * (size_t)p->list_size;
+        const char *list = (const char *)file->list + serial % 2 * (size_t)file->list_size;
         uint32_t count = ((const struct status_file_group_list *)list)->count;
 
         count = count < STATUS_FILE_GROUPS_MAX ? count : STATUS_FILE_GROUPS_MAX;
         for (uint32_t i = 0; i < count; i++)
                 memcpy(&to[i],
-                       list + offsetof(struct status_file_group_list, group) + (size_t)i * p->group_size,
+                       list + offsetof(struct status_file_group_list, group) + (size_t)i * file->group_size,
                        sizeof(to[i]));
         return count;
 }
 
-/* Copies the status file into `c`. The file has two lists of groups, and haven-core changes `serial` when it
+/* Copies the status file into `snapshot`. The file has two lists of groups, and haven-core changes `serial` when it
  * makes the other list current. The copy is repeated if that happens while it is being made. */
-static void read_snapshot(struct haven *h, struct status_snapshot *c)
+static void read_snapshot(struct haven *h, struct status_snapshot *snapshot)
 {
-        struct status_file *p = (struct status_file *)h->status_file;
+        struct status_file *file = (struct status_file *)h->status_file;
 
-        c->valid = false;
-        c->count = 0;
-        c->now_us = now_us();
-        for (int i = 0; p && !c->valid && i < SNAPSHOT_ATTEMPTS_MAX; i++) {
-                uint32_t serial = atomic_load(&p->serial);
-                c->count = copy_groups(p, serial, c->group);
-                c->until_us = atomic_load(&p->until_us);
-                c->awake_until_us = atomic_load(&p->awake_until_us);
+        snapshot->valid = false;
+        snapshot->count = 0;
+        snapshot->now_us = now_us();
+        for (int i = 0; file && !snapshot->valid && i < SNAPSHOT_ATTEMPTS_MAX; i++) {
+                uint32_t serial = atomic_load(&file->serial);
+                snapshot->count = copy_groups(file, serial, snapshot->group);
+                snapshot->until_us = atomic_load(&file->until_us);
+                snapshot->awake_until_us = atomic_load(&file->awake_until_us);
                 atomic_thread_fence(memory_order_acquire);
-                c->valid = serial == atomic_load_explicit(&p->serial, memory_order_relaxed);
+                snapshot->valid = serial == atomic_load_explicit(&file->serial, memory_order_relaxed);
         }
-        if (c->valid && c->now_us >= c->until_us && c->now_us >= c->awake_until_us)
-                c->valid = false;
-        if (!c->valid)
-                c->count = 0;
-        for (uint32_t i = 0; i < c->count; i++)
-                c->group[i].name[HAVEN_NAME_SIZE - 1] = c->group[i].node[HAVEN_NAME_SIZE - 1] = '\0';
+        if (snapshot->valid && snapshot->now_us >= snapshot->until_us &&
+            snapshot->now_us >= snapshot->awake_until_us)
+                snapshot->valid = false;
+        if (!snapshot->valid)
+                snapshot->count = 0;
+        for (uint32_t i = 0; i < snapshot->count; i++)
+                snapshot->group[i].name[HAVEN_NAME_SIZE - 1] = snapshot->group[i].node[HAVEN_NAME_SIZE - 1] =
+                        '\0';
 }
 
 /* Returns when the group's entry in the status file expires. After that time, the group counts as not running
  * on this node. */
-static int64_t group_expiry_us(const struct status_snapshot *c, const struct status_file_group *g)
+static int64_t group_expiry_us(const struct status_snapshot *snapshot, const struct status_file_group *g)
 {
-        return g->everywhere ? c->awake_until_us : c->until_us;
+        return g->everywhere ? snapshot->awake_until_us : snapshot->until_us;
 }
 
 /* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by group_expiry_us() has
  * passed. */
-static void expire_groups(struct status_snapshot *c)
+static void expire_groups(struct status_snapshot *snapshot)
 {
-        for (uint32_t i = 0; i < c->count; i++)
-                if (c->now_us >= group_expiry_us(c, &c->group[i]))
-                        c->group[i].state = HAVEN_AWAY;
+        for (uint32_t i = 0; i < snapshot->count; i++)
+                if (snapshot->now_us >= group_expiry_us(snapshot, &snapshot->group[i]))
+                        snapshot->group[i].state = HAVEN_AWAY;
 }
 
 static struct status_file_group *find_group(struct status_file_group *group, uint32_t count, const char *name)
@@ -189,12 +191,12 @@ static struct status_file_group *find_group(struct status_file_group *group, uin
         return NULL;
 }
 
-static void fill_role(const struct status_snapshot *c, const struct status_file_group *g,
+static void fill_role(const struct status_snapshot *snapshot, const struct status_file_group *g,
                       struct haven_role *role)
 {
         *role = (struct haven_role){.state = g->state, .everywhere = g->everywhere, .token = g->token};
         if (g->state != HAVEN_AWAY)
-                role->until_us = group_expiry_us(c, g);
+                role->until_us = group_expiry_us(snapshot, g);
         memcpy(role->node, g->node, sizeof(role->node));
 }
 
@@ -228,15 +230,16 @@ static void set_wakeup_timer(struct haven *h, int64_t us)
 /* Sets the timer to the next time at which a group's state expires, or at which a retry or poll is due.
  * inotify reports every change that haven-core makes. If haven-core fails, however, there is no notification.
  * The failure can be detected only when the expiry times in the status file pass. */
-static void schedule_next_wakeup(struct haven *h, const struct status_snapshot *c)
+static void schedule_next_wakeup(struct haven *h, const struct status_snapshot *snapshot)
 {
-        int64_t due = !c->valid        ? c->now_us + RETRY_INTERVAL_US
-                      : h->watch == -1 ? c->now_us + STATUS_FILE_POLL_INTERVAL_US
+        int64_t due = !snapshot->valid ? snapshot->now_us + RETRY_INTERVAL_US
+                      : h->watch == -1 ? snapshot->now_us + STATUS_FILE_POLL_INTERVAL_US
                                        : 0;
 
-        for (uint32_t i = 0; i < c->count; i++)
-                if (c->group[i].state != HAVEN_AWAY && (due == 0 || group_expiry_us(c, &c->group[i]) < due))
-                        due = group_expiry_us(c, &c->group[i]);
+        for (uint32_t i = 0; i < snapshot->count; i++)
+                if (snapshot->group[i].state != HAVEN_AWAY &&
+                    (due == 0 || group_expiry_us(snapshot, &snapshot->group[i]) < due))
+                        due = group_expiry_us(snapshot, &snapshot->group[i]);
         for (const struct lock_connection *l = h->locks; l; l = l->next)
                 if (l->fd == -1 && !l->lost && !l->refused && (due == 0 || l->retry_us < due))
                         due = l->retry_us;
@@ -273,19 +276,19 @@ static bool has_group_changed(const struct status_file_group *a, const struct st
 
 /* Reports as HAVEN_AWAY a group that has disappeared, because it was removed from the configuration or
  * because havend has stopped. Returns 1 if there was such a group, otherwise 0. */
-static int report_removed_group(struct haven *h, struct status_snapshot *c, struct haven_event *e)
+static int report_removed_group(struct haven *h, struct status_snapshot *snapshot, struct haven_event *e)
 {
         for (uint32_t i = 0; i < h->reported_count; i++) {
-                if (find_group(c->group, c->count, h->reported[i].name))
+                if (find_group(snapshot->group, snapshot->count, h->reported[i].name))
                         continue;
                 struct status_file_group gone = h->reported[i];
                 h->reported[i] = h->reported[--h->reported_count];
                 if (gone.state == HAVEN_AWAY)
-                        return report_removed_group(h, c, e);
+                        return report_removed_group(h, snapshot, e);
                 memcpy(e->group, gone.name, sizeof(e->group));
                 gone.state = HAVEN_AWAY;
                 gone.node[0] = '\0';
-                fill_role(c, &gone, &e->role);
+                fill_role(snapshot, &gone, &e->role);
                 return 1;
         }
         return 0;

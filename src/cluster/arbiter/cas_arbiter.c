@@ -20,9 +20,9 @@
  * once. */
 #define FORCED_RENEWAL_WRITE_INTERVAL span_s(2)
 
-static size_t encode_arbiter_state(const struct cas_arbiter *r, uint8_t *bytes)
+static size_t encode_arbiter_state(const struct cas_arbiter *cas, uint8_t *bytes)
 {
-        const struct witness_state *k = &r->witness.state;
+        const struct witness_state *k = &cas->witness.state;
         struct writer w;
 
         writer_init(&w, bytes, CAS_VALUE_SIZE_MAX);
@@ -35,17 +35,18 @@ static size_t encode_arbiter_state(const struct cas_arbiter *r, uint8_t *bytes)
         writer_put_u32(&w, k->term);
         writer_put_u32(&w, k->vote);
         version_put(&w, k->version);
-        writer_put_u32(&w, r->next.lease_holder);
-        writer_put_u64(&w, r->next.renewal);
+        writer_put_u32(&w, cas->next.lease_holder);
+        writer_put_u64(&w, cas->next.renewal);
         writer_put_u32(&w, (uint32_t)k->document_size);
         writer_put_bytes(&w, k->document, k->document_size);
         assert(!w.failed);
         return (size_t)(w.at - bytes);
 }
 
-static bool decode_arbiter_state(struct cas_arbiter *r, const uint8_t *bytes, size_t n, uint64_t *ret_renewal)
+static bool decode_arbiter_state(struct cas_arbiter *cas, const uint8_t *bytes, size_t n,
+                                 uint64_t *ret_renewal)
 {
-        struct witness_state *k = &r->state;
+        struct witness_state *k = &cas->state;
         struct reader in;
 
         reader_init(&in, bytes, n);
@@ -57,7 +58,7 @@ static bool decode_arbiter_state(struct cas_arbiter *r, const uint8_t *bytes, si
         k->term = reader_get_u32(&in);
         k->vote = reader_get_u32(&in);
         k->version = version_get(&in);
-        r->lease_holder = reader_get_u32(&in);
+        cas->lease_holder = reader_get_u32(&in);
         *ret_renewal = reader_get_u64(&in);
         k->document_size = reader_get_u32(&in);
         const uint8_t *document =
@@ -101,26 +102,29 @@ bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, b
 
 /* Returns a value for `renewal` that has never been stored in the key, not even by a write that was later
  * undone by restoring the store from a backup. */
-static uint64_t new_renewal_token(const struct cas_arbiter *r, const struct witness_request *q, instant now)
+static uint64_t new_renewal_token(const struct cas_arbiter *cas, const struct witness_request *request,
+                                  instant now)
 {
-        uint64_t renewal = (uint64_t)now.us ^ q->incarnation.boot * 0x9e3779b97f4a7c15u ^
-                           (((uint64_t)q->from << 32 | q->incarnation.core) * 0xbf58476d1ce4e5b9u);
+        uint64_t renewal =
+                (uint64_t)now.us ^ request->incarnation.boot * 0x9e3779b97f4a7c15u ^
+                (((uint64_t)request->from << 32 | request->incarnation.core) * 0xbf58476d1ce4e5b9u);
 
-        return renewal != r->renewal ? renewal : renewal + 1;
+        return renewal != cas->renewal ? renewal : renewal + 1;
 }
 
 /* Returns whether to move the value from the second ("quiet") key back to the first key, where each lease
  * renewal is a write that other nodes can see. A candidate must do so, because it otherwise cannot tell when
  * the leader last renewed. A node that no longer needs the arbiter's vote also does so if it made the last
  * renewal or is the leader, so that the next candidate is not delayed by the move. */
-static bool must_make_renewals_visible(const struct cas_arbiter *r, instant now,
-                                       const struct witness_request *q)
+static bool must_make_renewals_visible(const struct cas_arbiter *cas, instant now,
+                                       const struct witness_request *request)
 {
-        if (!r->quiet)
+        if (!cas->quiet)
                 return false;
-        if (q->type == ARBITER_PROBE)
-                return r->lease_holder == q->from || q->may_readmit;
-        return q->type != ARBITER_RENEW && span_between(r->woken, now).us >= FORCED_RENEWAL_WRITE_INTERVAL.us;
+        if (request->type == ARBITER_PROBE)
+                return cas->lease_holder == request->from || request->may_readmit;
+        return request->type != ARBITER_RENEW &&
+               span_between(cas->woken, now).us >= FORCED_RENEWAL_WRITE_INTERVAL.us;
 }
 
 /* Returns whether a read renews this node's lease. If the value is still as this node wrote it, no other node
@@ -129,10 +133,11 @@ static bool must_make_renewals_visible(const struct cas_arbiter *r, instant now,
  * A restore of etcd from a backup could have undone such a change. This node must therefore have last
  * confirmed the value within the failure timeout (`dead`). A leader that was elected within that time has
  * taken over no group yet, and will detect the restore (rule 6). */
-static bool can_renew_by_reading(const struct cas_arbiter *r, instant now, const struct witness_request *q)
+static bool can_renew_by_reading(const struct cas_arbiter *cas, instant now,
+                                 const struct witness_request *request)
 {
-        return r->quiet && r->lease_holder == q->from && r->renewal == r->ours &&
-               span_between(r->confirmed, now).us < q->dead.us;
+        return cas->quiet && cas->lease_holder == request->from && cas->renewal == cas->ours &&
+               span_between(cas->confirmed, now).us < request->dead.us;
 }
 
 enum cas_action cas_arbiter_grant_or_deny(struct cas_arbiter *r, instant now, instant asked_at,
@@ -172,35 +177,35 @@ enum cas_action cas_arbiter_grant_or_deny(struct cas_arbiter *r, instant now, in
         return r->next.quiet ? CAS_ACTION_SWAP_QUIET : CAS_ACTION_SWAP;
 }
 
-void cas_arbiter_on_swapped(struct cas_arbiter *r, instant now, int64_t revision)
+void cas_arbiter_on_swapped(struct cas_arbiter *cas, instant now, int64_t revision)
 {
-        if (!r->key_exists || r->state.voter != r->witness.state.voter)
-                r->first_seen = now;
-        if (r->next.renewal != r->renewal || !r->key_exists)
-                r->renewed = now;
-        if (r->quiet && !r->next.quiet)
-                r->woken = now;
-        if (r->next.ours) {
-                r->consecutive_renewals++;
-                r->ours = r->next.renewal;
-                r->confirmed = r->next.requested_at;
+        if (!cas->key_exists || cas->state.voter != cas->witness.state.voter)
+                cas->first_seen = now;
+        if (cas->next.renewal != cas->renewal || !cas->key_exists)
+                cas->renewed = now;
+        if (cas->quiet && !cas->next.quiet)
+                cas->woken = now;
+        if (cas->next.ours) {
+                cas->consecutive_renewals++;
+                cas->ours = cas->next.renewal;
+                cas->confirmed = cas->next.requested_at;
         }
-        witness_state_copy(&r->state, &r->witness.state);
-        r->lease_holder = r->next.lease_holder;
-        r->renewal = r->next.renewal;
-        r->quiet = r->next.quiet;
-        r->revision = revision;
-        r->key_exists = true;
+        witness_state_copy(&cas->state, &cas->witness.state);
+        cas->lease_holder = cas->next.lease_holder;
+        cas->renewal = cas->next.renewal;
+        cas->quiet = cas->next.quiet;
+        cas->revision = revision;
+        cas->key_exists = true;
 }
 
-bool cas_arbiter_on_swap_failed(struct cas_arbiter *r, instant now, instant asked_at,
-                                const struct witness_request *q, struct witness_reply *answer)
+bool cas_arbiter_on_swap_failed(struct cas_arbiter *cas, instant now, instant asked_at,
+                                const struct witness_request *request, struct witness_reply *answer)
 {
-        if (q->type != ARBITER_RENEW || !answer->granted || q->term != r->state.term ||
-            !can_renew_by_reading(r, now, q))
+        if (request->type != ARBITER_RENEW || !answer->granted || request->term != cas->state.term ||
+            !can_renew_by_reading(cas, now, request))
                 return false;
-        r->confirmed = asked_at;
-        answer->stored = r->state.version;
+        cas->confirmed = asked_at;
+        answer->stored = cas->state.version;
         answer->document = NULL;
         return true;
 }

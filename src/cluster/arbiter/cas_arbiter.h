@@ -66,7 +66,7 @@ struct cas_arbiter {
  * keys exists. `quiet` means that only the second key exists, which is used while the leader renews its lease
  * by reading. Returns false if the value is not in haven's format; cas_arbiter_grant_or_deny() must then
  * not be called. */
-bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, bool quiet,
+bool cas_arbiter_on_read(struct cas_arbiter *cas, instant now, int64_t revision, bool quiet,
                          const uint8_t *bytes, size_t n);
 
 enum cas_action {
@@ -79,14 +79,14 @@ enum cas_action {
         CAS_ACTION_SWAP_QUIET
 };
 /* Grants or denies an arbiter request that was made at `asked_at`, based on the value that was last seen in
- * the store. The answer points into `r`. `bytes` must have room for CAS_VALUE_SIZE_MAX bytes. */
-enum cas_action cas_arbiter_grant_or_deny(struct cas_arbiter *r, instant now, instant asked_at,
-                                          const struct witness_request *q, struct witness_reply *ret_answer,
-                                          uint8_t *bytes, size_t *ret_n);
+ * the store. The answer points into `cas`. `bytes` must have room for CAS_VALUE_SIZE_MAX bytes. */
+enum cas_action cas_arbiter_grant_or_deny(struct cas_arbiter *cas, instant now, instant asked_at,
+                                          const struct witness_request *request,
+                                          struct witness_reply *ret_answer, uint8_t *bytes, size_t *ret_n);
 /* Records that the swap has succeeded, and that the key now has this revision. */
-void cas_arbiter_on_swapped(struct cas_arbiter *r, instant now, int64_t revision);
+void cas_arbiter_on_swapped(struct cas_arbiter *cas, instant now, int64_t revision);
 /* Handles a swap that the store has rejected, or whose outcome is unknown. Returns true if the preceding read
  * has renewed the lease anyway. `answer`, which came from cas_arbiter_grant_or_deny(), is then updated to
  * name the version that the store still has. */
-bool cas_arbiter_on_swap_failed(struct cas_arbiter *r, instant now, instant asked_at,
-                                const struct witness_request *q, struct witness_reply *answer);
+bool cas_arbiter_on_swap_failed(struct cas_arbiter *cas, instant now, instant asked_at,
+                                const struct witness_request *request, struct witness_reply *answer);

@@ -39,10 +39,10 @@ struct arbiter_fence {
         instant first_try;
 };
 
-/* Answers the arbiter request `q`, made at `now`, from what is known about the peer (`other`). Returns true
+/* Answers the arbiter request `request`, made at `now`, from what is known about the peer (`other`). Returns true
  * if the caller must power the peer off now and then call arbiter_fence_record_result(). *ret_text is a
  * static explanation for operators, worded to follow the peer's name. */
-bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_request *q,
+bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_request *request,
                                   const struct peer_liveness *other, instant now,
                                   struct arbiter_reply *ret_answer, const char **ret_text);
 /* Reports the result of a power-off. `asked` is when the status query that reported "off" was sent. */

@@ -7,25 +7,25 @@
 #include <assert.h>
 #include <string.h>
 
-struct witness_request witness_from_arbiter_request(const struct arbiter_request *q, const char *name,
+struct witness_request witness_from_arbiter_request(const struct arbiter_request *request, const char *name,
                                                     struct incarnation self,
                                                     uint8_t bytes[static DOCUMENT_BYTES_MAX])
 {
         struct witness_request w = {.from = text_hash(name),
                                     .incarnation = self,
-                                    .type = q->type,
-                                    .term = q->term,
-                                    .newest = q->newest,
-                                    .may_readmit = q->may_readmit,
-                                    .election = q->election,
-                                    .dead = q->dead,
-                                    .watermark = q->watermark};
+                                    .type = request->type,
+                                    .term = request->term,
+                                    .newest = request->newest,
+                                    .may_readmit = request->may_readmit,
+                                    .election = request->election,
+                                    .dead = request->dead,
+                                    .watermark = request->watermark};
 
-        if (!q->document)
+        if (!request->document)
                 return w;
-        int n = document_encode(q->document, bytes, DOCUMENT_BYTES_MAX);
+        int n = document_encode(request->document, bytes, DOCUMENT_BYTES_MAX);
         assert(n > 0);
-        w.version = q->document->version;
+        w.version = request->document->version;
         w.document_size = (size_t)n;
         w.document = bytes;
         return w;
@@ -77,23 +77,23 @@ static struct witness_requester *find_or_add_requester(struct witness *w, uint32
 }
 
 /* Returns whether the request is no newer than the node's last one, as is the case for a replayed request. */
-static bool is_stale_request(const struct witness_requester *a, const struct witness_request *q)
+static bool is_stale_request(const struct witness_requester *a, const struct witness_request *request)
 {
-        if (q->incarnation.boot != a->incarnation.boot)
-                return q->incarnation.boot < a->incarnation.boot;
-        if (q->incarnation.core != a->incarnation.core)
-                return q->incarnation.core < a->incarnation.core;
-        return q->seq <= a->seq;
+        if (request->incarnation.boot != a->incarnation.boot)
+                return request->incarnation.boot < a->incarnation.boot;
+        if (request->incarnation.core != a->incarnation.core)
+                return request->incarnation.core < a->incarnation.core;
+        return request->seq <= a->seq;
 }
 
-static void store_document_if_newer(struct witness *w, const struct witness_request *q)
+static void store_document_if_newer(struct witness *w, const struct witness_request *request)
 {
-        if (q->version.n == 0 || version_compare(q->version, w->state.version) <= 0)
+        if (request->version.n == 0 || version_compare(request->version, w->state.version) <= 0)
                 return;
-        assert(q->document_size <= sizeof(w->state.document));
-        memcpy(w->state.document, q->document, q->document_size);
-        w->state.document_size = q->document_size;
-        w->state.version = q->version;
+        assert(request->document_size <= sizeof(w->state.document));
+        memcpy(w->state.document, request->document, request->document_size);
+        w->state.document_size = request->document_size;
+        w->state.version = request->version;
         w->dirty = true;
 }
 
@@ -107,10 +107,10 @@ static void enter_term(struct witness *w, uint32_t term, uint32_t vote)
 /* Detects a state that was restored from an old copy (rule 6). The witness reports only what is on its disk,
  * so a state that is older than an earlier report is outdated, and is discarded. That change is saved too, so
  * that the next start does not find the old copy again. */
-static void discard_outdated_state(struct witness *w, instant now, const struct witness_request *q)
+static void discard_outdated_state(struct witness *w, instant now, const struct witness_request *request)
 {
-        if (!w->state.voter || (q->watermark.term <= w->state.term &&
-                                version_compare(q->watermark.version, w->state.version) <= 0))
+        if (!w->state.voter || (request->watermark.term <= w->state.term &&
+                                version_compare(request->watermark.version, w->state.version) <= 0))
                 return;
         w->state = (struct witness_state){0};
         w->state_outdated = w->dirty = true;
@@ -152,11 +152,11 @@ static void regain_vote_after_state_loss(struct witness *w, const struct witness
 
 /* Returns whether another node's lease may have been renewed within the election timeout. A witness that has
  * just started may have been renewing a lease until it stopped, and that leader needs time to ask again. */
-static bool has_active_leader(const struct witness *w, instant now, const struct witness_request *q)
+static bool has_active_leader(const struct witness *w, instant now, const struct witness_request *request)
 {
         instant renewed = instant_max(w->started, w->renewed);
 
-        return w->lease_holder != q->from && span_between(renewed, now).us < q->election.us;
+        return w->lease_holder != request->from && span_between(renewed, now).us < request->election.us;
 }
 
 static bool would_vote(const struct witness *w, instant now, const struct witness_request *q)
@@ -168,12 +168,12 @@ static bool would_vote(const struct witness *w, instant now, const struct witnes
         return !has_active_leader(w, now, q) && version_compare(q->newest, k->version) >= 0;
 }
 
-static bool try_grant_vote(struct witness *w, instant now, const struct witness_request *q)
+static bool try_grant_vote(struct witness *w, instant now, const struct witness_request *request)
 {
-        if (!would_vote(w, now, q))
+        if (!would_vote(w, now, request))
                 return false;
-        if (q->term != w->state.term || q->from != w->state.vote)
-                enter_term(w, q->term, q->from);
+        if (request->term != w->state.term || request->from != w->state.vote)
+                enter_term(w, request->term, request->from);
         return true;
 }
 
@@ -189,14 +189,14 @@ static bool try_renew_lease(struct witness *w, instant now, const struct witness
         return true;
 }
 
-static bool try_grant_request(struct witness *w, instant now, const struct witness_request *q)
+static bool try_grant_request(struct witness *w, instant now, const struct witness_request *request)
 {
-        switch (q->type) {
+        switch (request->type) {
         case ARBITER_NO_REQUEST: return false;
         case ARBITER_PROBE: return true;
-        case ARBITER_PREVOTE: return would_vote(w, now, q);
-        case ARBITER_VOTE: return try_grant_vote(w, now, q);
-        case ARBITER_RENEW: return try_renew_lease(w, now, q);
+        case ARBITER_PREVOTE: return would_vote(w, now, request);
+        case ARBITER_VOTE: return try_grant_vote(w, now, request);
+        case ARBITER_RENEW: return try_renew_lease(w, now, request);
         }
         return false;
 }

@@ -94,12 +94,12 @@ struct witness_reply {
 /* Converts a request of the state machine (arbiter.h) into the form that is sent to a witness. The caller
  * must fill in `seq` and `run_id`. If the request carries the replicated state, it is encoded into `bytes`,
  * which must stay valid for as long as the result is used. */
-struct witness_request witness_from_arbiter_request(const struct arbiter_request *q, const char *name,
+struct witness_request witness_from_arbiter_request(const struct arbiter_request *request, const char *name,
                                                     struct incarnation self,
                                                     uint8_t bytes[static DOCUMENT_BYTES_MAX]);
 /* Converts a witness's answer for the state machine. If the answer carries a replicated state that this
  * release can read, it is decoded into `document`, and the result points to it. */
-struct arbiter_reply witness_to_arbiter_reply(const struct witness_reply *a, struct document *document);
+struct arbiter_reply witness_to_arbiter_reply(const struct witness_reply *reply, struct document *document);
 
 enum witness_action {
         WITNESS_SEND_REPLY,
@@ -113,5 +113,6 @@ void witness_init(struct witness *w, const struct witness_state *stored, uint64_
 /* Grants or denies one request of a node. The answer points into `w`, and is valid until the next call. The
  * answer must not be sent while w->dirty is set; the caller clears that flag when w->state is on disk. If the
  * write fails, the request must not be granted, and the flag stays set for the next request. */
-enum witness_action witness_grant_or_deny(struct witness *w, instant now, const struct witness_request *q,
+enum witness_action witness_grant_or_deny(struct witness *w, instant now,
+                                          const struct witness_request *request,
                                           struct witness_reply *ret_answer);

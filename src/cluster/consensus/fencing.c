@@ -498,25 +498,25 @@ void fencing_record_node_off(struct cluster *c, uint8_t node)
         document_edit(c)->member[node].fenced = boot_count_for_fence_record(c, node);
 }
 
-enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *o)
+enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *command)
 {
         struct peer_fencing_state *f;
 
-        if (o->node >= c->settings->node_count)
+        if (command->node >= c->settings->node_count)
                 return COMMAND_ERR_UNKNOWN_TARGET;
-        f = &c->peer[o->node].fencing;
-        if (o->type == COMMAND_CONFIRM_OFF) {
-                if (peer_is_online(c, o->node))
+        f = &c->peer[command->node].fencing;
+        if (command->type == COMMAND_CONFIRM_OFF) {
+                if (peer_is_online(c, command->node))
                         return COMMAND_ERR_NODE_ALIVE;
-                fencing_record_node_off(c, o->node);
+                fencing_record_node_off(c, command->node);
                 cluster_log(
-                        c, EVENT_FENCE, CODE_CONFIRMED_OFF, cluster_node_name(c, o->node),
+                        c, EVENT_FENCE, CODE_CONFIRMED_OFF, cluster_node_name(c, command->node),
                         "an operator confirmed that the node is off; its groups can now start on other nodes");
                 return COMMAND_OK;
         }
-        if (is_self(c, o->node))
+        if (is_self(c, command->node))
                 return COMMAND_ERR_SELF_FENCE;
-        if (!(c->settings->fenceable & 1ULL << o->node))
+        if (!(c->settings->fenceable & 1ULL << command->node))
                 return COMMAND_ERR_NO_FENCE_DEVICE;
         f->manual = !f->running;
         return COMMAND_OK;

@@ -109,23 +109,23 @@ static void force_quorum(struct cluster *c, uint32_t wall_clock_s)
         c->campaign_due = c->now;
 }
 
-bool forced_quorum_confirm_off(struct cluster *c, const struct cluster_command *o,
+bool forced_quorum_confirm_off(struct cluster *c, const struct cluster_command *command,
                                enum command_error *ret_error)
 {
         *ret_error = COMMAND_ERR_NO_LEADER;
-        if (o->type != COMMAND_CONFIRM_OFF || o->wall_clock_s == 0 || o->node >= c->settings->node_count ||
-            !may_force_quorum(c))
+        if (command->type != COMMAND_CONFIRM_OFF || command->wall_clock_s == 0 ||
+            command->node >= c->settings->node_count || !may_force_quorum(c))
                 return false;
-        if (!(silent_nodes(c) & node_bit(o->node))) {
-                if (is_self(c, o->node) || c->peer[o->node].last_received.us != 0)
+        if (!(silent_nodes(c) & node_bit(command->node))) {
+                if (is_self(c, command->node) || c->peer[command->node].last_received.us != 0)
                         *ret_error = COMMAND_ERR_NODE_ALIVE;
                 return false;
         }
         *ret_error = COMMAND_OK;
-        c->declared_off |= node_bit(o->node);
+        c->declared_off |= node_bit(command->node);
         if (undeclared_missing_nodes(c))
                 return false;
-        force_quorum(c, o->wall_clock_s);
+        force_quorum(c, command->wall_clock_s);
         return true;
 }
 

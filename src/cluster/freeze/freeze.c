@@ -54,23 +54,23 @@ static bool can_freeze(const struct cluster *c, uint8_t g)
 bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         char timeout[SPAN_TEXT_SIZE];
 
         if (!can_freeze(c, g))
                 return false;
-        t->freezing = (struct group_freeze_state){.phase = FREEZE_PENDING,
-                                                  .since = c->now,
-                                                  .ready_since = c->now,
-                                                  .resumed = t->freezing.resumed};
-        t->adopted = false;
+        ownership->freezing = (struct group_freeze_state){.phase = FREEZE_PENDING,
+                                                          .since = c->now,
+                                                          .ready_since = c->now,
+                                                          .resumed = ownership->freezing.resumed};
+        ownership->adopted = false;
         ownership_set_state(c, g, OWNERSHIP_STARTING);
         cluster_log(
                 c, EVENT_GROUP_STOPPED, CODE_GROUP_FROZEN, group->name,
                 "virtual IPs removed and services frozen on %s, because %s; the group resumes if the node reconnects within %s and no other node has taken over",
                 cluster_node_name(c, c->settings->self), why,
                 duration_format(group->freeze_timeout, timeout));
-        cluster_add_action(c, ACTION_FREEZE, g, t->epoch, false);
+        cluster_add_action(c, ACTION_FREEZE, g, ownership->epoch, false);
         return true;
 }
 
@@ -104,8 +104,8 @@ void freeze_handle_event(struct cluster *c, uint8_t g, const struct cluster_even
 static bool group_lacks_network(const struct cluster *c, uint8_t g)
 {
         for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
-                const struct group_ownership *t = &c->ownership[__builtin_ctzll(unit)];
-                if (t->not_ready && !t->files_missing)
+                const struct group_ownership *ownership = &c->ownership[__builtin_ctzll(unit)];
+                if (ownership->not_ready && !ownership->files_missing)
                         return true;
         }
         return false;
@@ -142,11 +142,12 @@ static bool has_never_served(const struct cluster *c, uint8_t g, const struct as
  * lease expired. A failed start does not count, because the leader must first record the failure. */
 static bool has_abandoned_takeover(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct group_ownership *t = &c->ownership[g];
+        const struct group_ownership *ownership = &c->ownership[g];
 
-        return is_self(c, a->owner) && freeze_allows_handback(c, g) && !t->start_failed && !t->refused &&
-               t->state != OWNERSHIP_STOP_FAILED && epoch_equal(t->freezing.unserved, a->epoch) &&
-               epoch_equal(t->sealed, a->epoch);
+        return is_self(c, a->owner) && freeze_allows_handback(c, g) && !ownership->start_failed &&
+               !ownership->refused && ownership->state != OWNERSHIP_STOP_FAILED &&
+               epoch_equal(ownership->freezing.unserved, a->epoch) &&
+               epoch_equal(ownership->sealed, a->epoch);
 }
 
 enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g)
@@ -200,9 +201,10 @@ bool freeze_only_old_owner_is_frozen(const struct cluster *c, uint8_t g, const s
 static bool is_taken_over(const struct cluster *c, uint8_t g)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                const struct group_report *h = peer_group_report(c, i, g);
-                if (!is_self(c, i) && epoch_compare(h->epoch, c->ownership[g].epoch) > 0 &&
-                    (h->state == OWNERSHIP_STARTED || h->state == OWNERSHIP_FAILED || freeze_is_reported(h)))
+                const struct group_report *report = peer_group_report(c, i, g);
+                if (!is_self(c, i) && epoch_compare(report->epoch, c->ownership[g].epoch) > 0 &&
+                    (report->state == OWNERSHIP_STARTED || report->state == OWNERSHIP_FAILED ||
+                     freeze_is_reported(report)))
                         return true;
         }
         return false;
@@ -224,11 +226,12 @@ static bool is_dependency_stopping(const struct cluster *c, uint8_t g)
         for (uint64_t left = c->settings->group[g].with | c->settings->group[g].after; left;
              left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
-                const struct group_ownership *t = &c->ownership[other];
+                const struct group_ownership *ownership = &c->ownership[other];
                 /* Ignore a dependency whose start on this node is being canceled. That instance never ran, so
                  * the frozen group has not used it. */
-                bool canceled = !epoch_is_none(t->epoch) && epoch_equal(t->freezing.unserved, t->epoch);
-                if ((t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED) &&
+                bool canceled = !epoch_is_none(ownership->epoch) &&
+                                epoch_equal(ownership->freezing.unserved, ownership->epoch);
+                if ((ownership->state == OWNERSHIP_STOPPING || ownership->state == OWNERSHIP_STOP_FAILED) &&
                     !is_frozen_for_failback(c, other) && !canceled)
                         return true;
         }
@@ -242,9 +245,9 @@ static bool may_obstruct_successor(const struct cluster *c, uint8_t g)
         if (!c->ownership[g].not_ready)
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                const struct group_report *h = peer_group_report(c, i, g);
-                if (!is_self(c, i) && h->state == OWNERSHIP_NONE && h->start_failed &&
-                    epoch_compare(h->sealed, c->ownership[g].epoch) > 0)
+                const struct group_report *report = peer_group_report(c, i, g);
+                if (!is_self(c, i) && report->state == OWNERSHIP_NONE && report->start_failed &&
+                    epoch_compare(report->sealed, c->ownership[g].epoch) > 0)
                         return true;
         }
         return false;
@@ -346,22 +349,22 @@ static bool may_resume(const struct cluster *c, const struct assignment *a)
 
 void freeze_update_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         bool ready = is_ready_to_resume(c, g, a);
 
         if (!ready)
-                t->freezing.ready_since = c->now;
+                ownership->freezing.ready_since = c->now;
         if (end_epoch_if_unresumable(c, g, a))
                 return;
-        if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) ||
+        if (!ready || ownership->freezing.phase != FREEZE_DONE || !may_resume(c, a) ||
             ownership_start_blocked_reason(c, g, a))
                 return;
-        if (instant_before(c->now, instant_add(t->freezing.resumed, RESUME_INTERVAL_MIN)))
+        if (instant_before(c->now, instant_add(ownership->freezing.resumed, RESUME_INTERVAL_MIN)))
                 return;
-        t->freezing.resumed = c->now;
-        t->freezing.phase = FREEZE_NONE;
-        t->freezing.resuming = c->changed = true;
-        cluster_add_action(c, ACTION_START, g, t->epoch, arbiter_is_split_brain_possible(c));
+        ownership->freezing.resumed = c->now;
+        ownership->freezing.phase = FREEZE_NONE;
+        ownership->freezing.resuming = c->changed = true;
+        cluster_add_action(c, ACTION_START, g, ownership->epoch, arbiter_is_split_brain_possible(c));
 }
 
 /* Predicts whether a node would freeze a group or stop it (timing/restart_cost.h). The prediction serves the

@@ -12,9 +12,10 @@
 
 /* Returns whether the report is about a group that is frozen or is being frozen. A parked group, which the
  * node has released but keeps frozen, does not count. */
-static inline bool freeze_is_reported(const struct group_report *h)
+static inline bool freeze_is_reported(const struct group_report *report)
 {
-        return h->state >= OWNERSHIP_STARTING && (h->freeze == FREEZE_PENDING || h->freeze == FREEZE_DONE);
+        return report->state >= OWNERSHIP_STARTING &&
+               (report->freeze == FREEZE_PENDING || report->freeze == FREEZE_DONE);
 }
 
 /* Returns whether the assignment cancels a failover: the group is going back from the node that was taking it

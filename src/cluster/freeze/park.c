@@ -99,8 +99,8 @@ void park_update_group(struct cluster *c, uint8_t g)
 
 void park_resume(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
 
-        restart_with_on_provider_resumed(c, g, t->freezing.parked, t->epoch);
-        t->freezing.resuming = true;
+        restart_with_on_provider_resumed(c, g, ownership->freezing.parked, ownership->epoch);
+        ownership->freezing.resuming = true;
 }

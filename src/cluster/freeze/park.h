@@ -11,9 +11,9 @@
 #include "cluster/cluster_internal.h"
 
 /* Returns whether the report is about a parked group, which the node has released but keeps frozen. */
-static inline bool park_is_reported(const struct group_report *h)
+static inline bool park_is_reported(const struct group_report *report)
 {
-        return h->freeze == FREEZE_DONE && h->state < OWNERSHIP_STARTING;
+        return report->freeze == FREEZE_DONE && report->state < OWNERSHIP_STARTING;
 }
 
 /* Returns whether the settings let the group, and all groups that run with it, resume under a later epoch. */

@@ -183,21 +183,22 @@ static bool is_blocked_by_quorum(struct cluster *c)
 static bool is_group_stable(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
-        const struct group_ownership *t = &c->ownership[g];
+        const struct group_ownership *ownership = &c->ownership[g];
 
         if (!a)
-                return t->state == OWNERSHIP_NONE;
+                return ownership->state == OWNERSHIP_NONE;
         if (c->settings->group[g].everywhere)
-                return t->state == OWNERSHIP_NONE ||
-                       (t->state == OWNERSHIP_STARTED && a->run_mode == GROUP_EVERYWHERE);
+                return ownership->state == OWNERSHIP_NONE ||
+                       (ownership->state == OWNERSHIP_STARTED && a->run_mode == GROUP_EVERYWHERE);
         for (uint8_t i = 0; i < a->unconfirmed_count; i++)
                 if (is_self(c, a->unconfirmed[i].node))
                         return false;
         if (!is_self(c, a->owner))
-                return t->state == OWNERSHIP_NONE && !is_self(c, a->from);
+                return ownership->state == OWNERSHIP_NONE && !is_self(c, a->from);
         if (a->from != NODE_NONE || a->unconfirmed_count || !epoch_is_none(a->migration.epoch))
                 return false;
-        return t->state == OWNERSHIP_STARTED && epoch_equal(t->epoch, a->epoch) && !t->restarting;
+        return ownership->state == OWNERSHIP_STARTED && epoch_equal(ownership->epoch, a->epoch) &&
+               !ownership->restarting;
 }
 
 static bool is_blocked_by_groups(struct cluster *c)

@@ -23,9 +23,10 @@ static void set_run_mode(struct cluster *c, uint8_t g, enum group_run_mode sprea
         document_find_group(document_edit(c), c->settings->group[g].id)->run_mode = spread;
 }
 
-static bool needs_new_epoch(const struct group_report *h, const struct assignment *a)
+static bool needs_new_epoch(const struct group_report *report, const struct assignment *a)
 {
-        return h->state == OWNERSHIP_NONE && !h->start_failed && epoch_compare(h->sealed, a->epoch) >= 0;
+        return report->state == OWNERSHIP_NONE && !report->start_failed &&
+               epoch_compare(report->sealed, a->epoch) >= 0;
 }
 
 bool everywhere_may_run_on_all_nodes(const struct assignment *a)
@@ -163,12 +164,13 @@ static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment
 void everywhere_update_local_state(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         bool wanted = a && should_run_here(c, g, a);
 
-        switch (t->state) {
+        switch (ownership->state) {
         case OWNERSHIP_NONE:
-                if (wanted && epoch_compare(a->epoch, t->sealed) > 0 && !start_order_pending_dependency(c, g))
+                if (wanted && epoch_compare(a->epoch, ownership->sealed) > 0 &&
+                    !start_order_pending_dependency(c, g))
                         ownership_start_group(c, g, a->epoch);
                 if (!a || a->run_mode != GROUP_SINGLE_OWNER)
                         return;

@@ -14,21 +14,21 @@ static bool may_keep(const struct cluster *c, uint8_t g)
 
 bool keep_is_allowed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct group_ownership *t = &c->ownership[g];
+        const struct group_ownership *ownership = &c->ownership[g];
 
-        return may_keep(c, g) && t->state == OWNERSHIP_STARTED && !t->not_ready && a->owner != NODE_NONE &&
-               !is_self(c, a->owner);
+        return may_keep(c, g) && ownership->state == OWNERSHIP_STARTED && !ownership->not_ready &&
+               a->owner != NODE_NONE && !is_self(c, a->owner);
 }
 
 void keep_update_group(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
 
-        if (t->kept == 0 || may_keep(c, g))
+        if (ownership->kept == 0 || may_keep(c, g))
                 return;
-        t->kept = 0;
+        ownership->kept = 0;
         c->changed = true;
-        cluster_add_action(c, ACTION_STOP, g, t->epoch, false);
+        cluster_add_action(c, ACTION_STOP, g, ownership->epoch, false);
 }
 
 bool keep_needs_instance(const struct cluster *c, uint8_t g)

@@ -165,16 +165,17 @@ void lock_set_requested(struct cluster *c, const char *name, bool wanted)
 
 void lock_update_local_state(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
-        bool held = t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_STARTED;
+        struct group_ownership *ownership = &c->ownership[g];
+        bool held = ownership->state == OWNERSHIP_STARTING || ownership->state == OWNERSHIP_STARTED;
 
-        if (t->state == OWNERSHIP_STOPPING && epoch_is_none(t->epoch) && !old_lease_may_be_valid(c)) {
-                t->state = OWNERSHIP_NONE;
+        if (ownership->state == OWNERSHIP_STOPPING && epoch_is_none(ownership->epoch) &&
+            !old_lease_may_be_valid(c)) {
+                ownership->state = OWNERSHIP_NONE;
                 c->changed = true;
         }
         if (held && c->leaving)
                 ownership_stop_group(c, g, "this node is leaving the cluster");
-        if (t->state == OWNERSHIP_NONE && (t->degraded || c->leaving))
+        if (ownership->state == OWNERSHIP_NONE && (ownership->degraded || c->leaving))
                 ownership_abandon_assignment(c, g);
 }
 

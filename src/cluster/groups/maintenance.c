@@ -125,12 +125,13 @@ struct group_ownership ownership_initial_state(const struct cluster *c, const st
  * group's resources running. */
 void maintenance_track_never_managed(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
 
         if (maintenance_was_never_managed(&c->settings->group[g], &c->state.document))
-                t->unmanaged_on_disk = true;
-        else if (t->unmanaged_on_disk)
-                t->unmanaged_on_disk = version_compare(c->saved_version, c->state.document.version) < 0;
+                ownership->unmanaged_on_disk = true;
+        else if (ownership->unmanaged_on_disk)
+                ownership->unmanaged_on_disk =
+                        version_compare(c->saved_version, c->state.document.version) < 0;
 }
 
 /* --- Commands --- */
@@ -144,53 +145,55 @@ bool maintenance_is_unsupported(const struct cluster *c)
         return false;
 }
 
-static struct maintenance maintenance_from_command(const struct cluster_command *o)
+static struct maintenance maintenance_from_command(const struct cluster_command *command)
 {
-        return (struct maintenance){.on = true, .resource = o->resource, .remaining = o->duration};
+        return (struct maintenance){
+                .on = true, .resource = command->resource, .remaining = command->duration};
 }
 
-static enum command_error apply_node_command(struct cluster *c, const struct cluster_command *o)
+static enum command_error apply_node_command(struct cluster *c, const struct cluster_command *command)
 {
-        bool on = o->type == COMMAND_NODE_MAINTENANCE_ON;
+        bool on = command->type == COMMAND_NODE_MAINTENANCE_ON;
 
-        if (o->node >= c->settings->node_count || o->resource != 0)
+        if (command->node >= c->settings->node_count || command->resource != 0)
                 return COMMAND_ERR_UNKNOWN_TARGET;
         if (on && !leader_require_feature_level(c, FEATURE_MAINTENANCE))
                 return COMMAND_ERR_OLD_RELEASE;
-        document_edit(c)->member[o->node].maintenance =
-                on ? maintenance_from_command(o) : (struct maintenance){0};
-        c->node_maintenance_since[o->node] = c->now;
+        document_edit(c)->member[command->node].maintenance =
+                on ? maintenance_from_command(command) : (struct maintenance){0};
+        c->node_maintenance_since[command->node] = c->now;
         return COMMAND_OK;
 }
 
 /* Starts or ends the maintenance of a group or of one of its resources. A command for the whole group
  * replaces the maintenance of a single resource. A command for one resource is refused while the whole group
  * or another resource is in maintenance. */
-static enum command_error apply_group_command(struct cluster *c, const struct cluster_command *o)
+static enum command_error apply_group_command(struct cluster *c, const struct cluster_command *command)
 {
-        struct assignment *a = document_find_group(&c->state.document, o->group);
-        bool on = o->type == COMMAND_GROUP_MAINTENANCE_ON;
-        int g = cluster_group_index(c, o->group);
+        struct assignment *a = document_find_group(&c->state.document, command->group);
+        bool on = command->type == COMMAND_GROUP_MAINTENANCE_ON;
+        int g = cluster_group_index(c, command->group);
 
         if (g < 0 || is_lock(c, (uint8_t)g))
                 return COMMAND_ERR_UNKNOWN_TARGET;
-        if (a && o->resource != 0 && a->maintenance.on && a->maintenance.resource != o->resource)
+        if (a && command->resource != 0 && a->maintenance.on && a->maintenance.resource != command->resource)
                 return COMMAND_ERR_NOT_POSSIBLE;
         if ((on || !a) && !leader_require_feature_level(c, FEATURE_MAINTENANCE))
                 return COMMAND_ERR_OLD_RELEASE;
         if (!leader_find_or_add_group(c, (uint8_t)g))
                 return COMMAND_ERR_UNKNOWN_TARGET;
-        a = document_find_group(document_edit(c), o->group);
-        a->maintenance = on ? maintenance_from_command(o) : (struct maintenance){0};
+        a = document_find_group(document_edit(c), command->group);
+        a->maintenance = on ? maintenance_from_command(command) : (struct maintenance){0};
         c->tracking[g].maintenance_since = c->now;
         return COMMAND_OK;
 }
 
-enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *o)
+enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *command)
 {
-        bool node = o->type == COMMAND_NODE_MAINTENANCE_ON || o->type == COMMAND_NODE_MAINTENANCE_OFF;
+        bool node =
+                command->type == COMMAND_NODE_MAINTENANCE_ON || command->type == COMMAND_NODE_MAINTENANCE_OFF;
 
-        return node ? apply_node_command(c, o) : apply_group_command(c, o);
+        return node ? apply_node_command(c, command) : apply_group_command(c, command);
 }
 
 /* --- Status --- */

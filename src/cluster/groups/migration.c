@@ -67,10 +67,11 @@ bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct m
 
 static bool is_source(const struct cluster *c, uint8_t g)
 {
-        const struct group_ownership *t = &c->ownership[g];
+        const struct group_ownership *ownership = &c->ownership[g];
 
-        return !epoch_is_none(t->migration.record.epoch) && is_self(c, t->migration.record.source) &&
-               epoch_equal(t->epoch, t->migration.record.source_epoch);
+        return !epoch_is_none(ownership->migration.record.epoch) &&
+               is_self(c, ownership->migration.record.source) &&
+               epoch_equal(ownership->epoch, ownership->migration.record.source_epoch);
 }
 
 static bool target_has_given_up(const struct cluster *c, uint8_t g, const struct migration *m)
@@ -110,17 +111,18 @@ static void begin_sending(struct cluster *c, uint8_t g, const struct migration *
 
 static void update_migration_source(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
-        struct migration_progress *own = &t->migration;
+        struct group_ownership *ownership = &c->ownership[g];
+        struct migration_progress *own = &ownership->migration;
         enum migration_phase target = target_phase(c, g, &own->record);
         bool awaited = target == MIGRATION_PREPARING || target == MIGRATION_EXPECTING;
 
-        if (t->state != OWNERSHIP_STARTING && t->state != OWNERSHIP_STARTED && t->state != OWNERSHIP_FAILED)
+        if (ownership->state != OWNERSHIP_STARTING && ownership->state != OWNERSHIP_STARTED &&
+            ownership->state != OWNERSHIP_FAILED)
                 return;
         if (own->phase == MIGRATION_NONE) {
                 begin_sending(c, g, &own->record);
         } else if (own->phase == MIGRATION_SENDING && (own->inherited || !awaited) && !own->aborting &&
-                   t->state == OWNERSHIP_STARTED) {
+                   ownership->state == OWNERSHIP_STARTED) {
                 own->aborting = true;
                 add_migration_action(c, ACTION_MIGRATE_ABORT, g, own->record.target);
         } else if (own->phase == MIGRATION_SENT && !awaited && target != MIGRATION_RECEIVING) {
@@ -254,14 +256,15 @@ void migration_resume(struct cluster *c, uint8_t g, enum ownership_state was)
 void migration_update(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
-        struct group_ownership *t = &c->ownership[g];
-        struct migration_progress *own = &t->migration;
+        struct group_ownership *ownership = &c->ownership[g];
+        struct migration_progress *own = &ownership->migration;
 
         if (own->may_arrive || migration_is_incoming(own->phase)) {
                 update_migration_target(c, g);
                 return;
         }
-        if (t->state == OWNERSHIP_NONE && (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
+        if (ownership->state == OWNERSHIP_NONE &&
+            (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
                 /* The source has released the group, so the other nodes no longer need its phase. */
                 set_phase(c, g, MIGRATION_NONE);
         if (a && !epoch_is_none(a->migration.epoch) && is_self(c, a->migration.source) &&

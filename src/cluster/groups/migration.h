@@ -4,7 +4,7 @@
 
 #include "cluster/cluster_internal.h"
 
-/* migration.c */
+/* The part of the source and the target. */
 /* Returns the phase that the node reports for the migration `m`. */
 enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
                                         const struct migration *m);

@@ -79,8 +79,9 @@ static bool is_preparing_for_switchover(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = colocated_databases(c, g) | 1ULL << g; left; left &= left - 1) {
                 uint8_t member = (uint8_t)__builtin_ctzll(left);
-                const struct group_ownership *t = &c->ownership[member];
-                if (t->state == OWNERSHIP_WARM && (!t->warm_ready || fencing_awaits_unfencing(c, member)))
+                const struct group_ownership *ownership = &c->ownership[member];
+                if (ownership->state == OWNERSHIP_WARM &&
+                    (!ownership->warm_ready || fencing_awaits_unfencing(c, member)))
                         return true;
         }
         return false;
@@ -126,12 +127,12 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .migration_epoch = phase ? t->migration.record.epoch : (struct epoch){0}};
 }
 
-void ownership_seal_epoch(struct group_ownership *t, struct epoch epoch)
+void ownership_seal_epoch(struct group_ownership *ownership, struct epoch epoch)
 {
-        if (epoch_compare(epoch, t->sealed) <= 0)
+        if (epoch_compare(epoch, ownership->sealed) <= 0)
                 return;
-        t->sealed = epoch;
-        t->start_failed = t->refused = t->primary_exited = false;
+        ownership->sealed = epoch;
+        ownership->start_failed = ownership->refused = ownership->primary_exited = false;
 }
 
 static struct cluster_action *begin_stop(struct cluster *c, uint8_t g, const char *why)
@@ -364,12 +365,13 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
 
 void ownership_start_group(struct cluster *c, uint8_t g, struct epoch epoch)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
 
-        assert(epoch_compare(epoch, t->sealed) > 0); /* rule 12: an ended epoch is never started again */
-        t->epoch = epoch;
-        t->start_failed = t->refused = t->adopted = false;
-        t->providers = restart_with_provider_digests(c, g);
+        assert(epoch_compare(epoch, ownership->sealed) >
+               0); /* rule 12: an ended epoch is never started again */
+        ownership->epoch = epoch;
+        ownership->start_failed = ownership->refused = ownership->adopted = false;
+        ownership->providers = restart_with_provider_digests(c, g);
         ownership_set_state(c, g, OWNERSHIP_STARTING);
         cluster_add_action(c, ACTION_START, g, epoch, false);
 }
@@ -423,10 +425,10 @@ static bool must_finish_promotion(const struct cluster *c, uint8_t g, const stru
 
 static void update_held_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         struct local_assignment claim = get_local_assignment(c, &c->state.document, g);
 
-        if (t->freezing.phase != FREEZE_NONE)
+        if (ownership->freezing.phase != FREEZE_NONE)
                 freeze_update_group(c, g, a);
         else if (maintenance_must_stop_group(c, g))
                 ownership_stop_group(
@@ -436,13 +438,13 @@ static void update_held_group(struct cluster *c, uint8_t g, const struct assignm
                 begin_stop(c, g, "the group is no longer assigned to this node")->release_early =
                         a && freeze_may_release_before_stop(c, g, a);
         else if (claim.is_source && version_equal(c->committed.version, c->state.document.version) &&
-                 (t->state == OWNERSHIP_FAILED ||
+                 (ownership->state == OWNERSHIP_FAILED ||
                   (is_new_owner_ready(c, a, g) && !ownership_awaits_dependents(c, g) &&
                    !migration_keeps_source_running(c, g) && !must_finish_promotion(c, g, a))))
                 hand_over_group(c, g, a);
         else if (migration_target_may_finish_start(c, g))
                 try_start_group(c, g, a);
-        else if (!migration_is_incoming(t->migration.phase))
+        else if (!migration_is_incoming(ownership->migration.phase))
                 restart_with_stop_if_needed(c, g);
         else
                 log_start_blocked(
@@ -463,12 +465,12 @@ void ownership_mark_unheld_epochs_ended(struct cluster *c, uint8_t g, const stru
 
 void ownership_retry_stop(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
 
-        if (!instant_reached(c->now, t->stop_retry_due))
+        if (!instant_reached(c->now, ownership->stop_retry_due))
                 return;
-        t->stop_retry_due = instant_add(c->now, span_s(STOP_RETRY_S));
-        cluster_add_action(c, ACTION_STOP, g, t->epoch, false);
+        ownership->stop_retry_due = instant_add(c->now, span_s(STOP_RETRY_S));
+        cluster_add_action(c, ACTION_STOP, g, ownership->epoch, false);
 }
 
 /* Returns whether the replicated state lists this node as a former owner that has not confirmed its stop.
@@ -486,20 +488,20 @@ static bool has_own_unconfirmed_stop(const struct cluster *c, const struct assig
  * clears `refused` in the node's report, but the status must name the cause during the retries too. */
 static void track_address_conflict(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
 
         if (!a || a->admin == GROUP_DISABLED) {
-                t->address_conflict = false;
+                ownership->address_conflict = false;
                 return;
         }
         if (a->owner == NODE_NONE)
                 return;
         struct group_report h = cluster_group_report(c, a->owner, g);
         if (h.state == OWNERSHIP_STARTED)
-                t->address_conflict = false;
+                ownership->address_conflict = false;
         else if (h.state == OWNERSHIP_NONE && epoch_equal(h.sealed, a->epoch) &&
                  (h.refused || h.start_failed))
-                t->address_conflict = h.refused;
+                ownership->address_conflict = h.refused;
 }
 
 /* Moves a parked (released but still frozen) group to OWNERSHIP_WARM when it is assigned to this node again.
@@ -507,20 +509,20 @@ static void track_address_conflict(struct cluster *c, uint8_t g, const struct as
  * of OWNERSHIP_NONE proves that release. */
 static void update_parked_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         struct epoch epoch;
 
         park_update_group(c, g);
-        if (!is_frozen_for_failback(c, g) || t->state != OWNERSHIP_STOPPING || !a)
+        if (!is_frozen_for_failback(c, g) || ownership->state != OWNERSHIP_STOPPING || !a)
                 return;
-        struct epoch sealed = t->sealed;
+        struct epoch sealed = ownership->sealed;
         ownership_mark_unheld_epochs_ended(c, g, a);
-        c->changed |= !epoch_equal(sealed, t->sealed);
+        c->changed |= !epoch_equal(sealed, ownership->sealed);
         if (!has_lease(c) || !find_epoch_to_start(c, g, &epoch) || has_own_unconfirmed_stop(c, a) ||
             is_self(c, a->from))
                 return;
-        t->epoch = epoch;
-        t->warm_ready = true;
+        ownership->epoch = epoch;
+        ownership->warm_ready = true;
         ownership_set_state(c, g, OWNERSHIP_WARM);
 }
 
@@ -528,17 +530,17 @@ static void update_parked_group(struct cluster *c, uint8_t g, const struct assig
  * group, the leader must first have recorded the release. */
 static void update_stopping_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         struct epoch epoch;
 
         keep_update_group(c, g);
-        if (t->kept == 0 || !t->released)
+        if (ownership->kept == 0 || !ownership->released)
                 return;
         ownership_mark_unheld_epochs_ended(c, g, a);
         if (!find_epoch_to_start(c, g, &epoch) || has_own_unconfirmed_stop(c, a) || is_self(c, a->from))
                 return;
-        t->epoch = epoch;
-        t->released = t->warm_ready = false;
+        ownership->epoch = epoch;
+        ownership->released = ownership->warm_ready = false;
         ownership_set_state(c, g, OWNERSHIP_WARM);
         cluster_add_action(c, ACTION_WARM, g, epoch, false);
 }
@@ -546,29 +548,29 @@ static void update_stopping_group(struct cluster *c, uint8_t g, const struct ass
 static void update_group(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         struct epoch epoch;
 
         track_address_conflict(c, g, a);
         maintenance_track_never_managed(c, g);
         freeze_track_group(c, g, a);
-        flapping_record_node_state(c, g, c->settings->self, t->not_ready || !has_lease(c),
-                                   t->state >= OWNERSHIP_STARTING && !epoch_is_none(t->epoch) &&
-                                           !is_frozen_for_failback(c, g));
+        flapping_record_node_state(c, g, c->settings->self, ownership->not_ready || !has_lease(c),
+                                   ownership->state >= OWNERSHIP_STARTING &&
+                                           !epoch_is_none(ownership->epoch) && !is_frozen_for_failback(c, g));
         if (is_frozen_for_failback(c, g))
                 update_parked_group(c, g, a);
-        switch (t->state) {
+        switch (ownership->state) {
         case OWNERSHIP_NONE:
                 if (!a)
                         return;
                 ownership_mark_unheld_epochs_ended(c, g, a);
                 if (!has_lease(c) || !find_epoch_to_start(c, g, &epoch))
                         return;
-                t->epoch = epoch;
+                ownership->epoch = epoch;
                 try_start_group(c, g, a);
                 return;
         case OWNERSHIP_WARM:
-                if (!a || !find_epoch_to_start(c, g, &epoch) || !epoch_equal(epoch, t->epoch))
+                if (!a || !find_epoch_to_start(c, g, &epoch) || !epoch_equal(epoch, ownership->epoch))
                         ownership_stop_group(c, g, "the move to this node was canceled");
                 else if (has_own_unconfirmed_stop(c, a))
                         ownership_stop_group(
@@ -581,10 +583,10 @@ static void update_group(struct cluster *c, uint8_t g)
                                         ? "the move to this node was canceled, because the node has no access to the storage"
                                 : c->settings->group[g].remote_start
                                         ? "the move to this node was canceled, because this node is not ready to run the group"
-                                : t->not_ready && !is_replicated(c, g)
+                                : ownership->not_ready && !is_replicated(c, g)
                                         ? "the move to this node was canceled, because the group's files here are missing or out of date"
                                         : "the move to this node was canceled, because the replica on this node has not caught up with the primary");
-                else if (t->warm_ready)
+                else if (ownership->warm_ready)
                         try_start_group(c, g, a);
                 return;
         case OWNERSHIP_STARTING:
@@ -607,7 +609,7 @@ void ownership_abandon_assignment(struct cluster *c, uint8_t g)
 
 void ownership_decline_assignment(struct cluster *c, uint8_t g)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         struct epoch epoch;
 
         if (!has_lease(c) || !find_epoch_to_start(c, g, &epoch))
@@ -615,8 +617,8 @@ void ownership_decline_assignment(struct cluster *c, uint8_t g)
         cluster_log(
                 c, EVENT_GROUP_FAILED, CODE_EVERYWHERE_MISMATCH, group_name_at(c, g),
                 "not started: the cluster leader runs the group on one node at a time, but this node's configuration runs it on all nodes (setting 'everywhere'); use the same configuration file on all nodes");
-        ownership_seal_epoch(t, epoch);
-        t->start_failed = c->changed = true;
+        ownership_seal_epoch(ownership, epoch);
+        ownership->start_failed = c->changed = true;
 }
 
 static void issue_pending_stops(struct cluster *c)

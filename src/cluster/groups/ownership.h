@@ -16,4 +16,4 @@ static inline const char *group_name_at(const struct cluster *c, uint8_t g)
 extern const char ownership_switchover_reason[];
 
 /* Records that this node must never again start the group under `epoch` or an earlier epoch (rule 12). */
-void ownership_seal_epoch(struct group_ownership *t, struct epoch epoch);
+void ownership_seal_epoch(struct group_ownership *ownership, struct epoch epoch);

@@ -34,7 +34,7 @@ static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
 static void on_start_failed_or_refused(struct cluster *c, uint8_t g, const struct cluster_event *event,
                                        const char *text)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         bool refused = event->type == CLUSTER_EV_ADDRESS_CONFLICT;
 
         if (refused)
@@ -44,35 +44,37 @@ static void on_start_failed_or_refused(struct cluster *c, uint8_t g, const struc
                 cluster_log(c, EVENT_GROUP_FAILED, CODE_START_FAILED, group_name_at(c, g),
                             "start failed, because %s", text);
         end_ownership(c, g);
-        t->refused = refused;
-        t->address_conflict = refused;
+        ownership->refused = refused;
+        ownership->address_conflict = refused;
         /* An `everywhere` group that stopped while no haven-core was running is started again, and does not
          * count as failed. */
-        t->start_failed = !refused && !(t->adopted && c->settings->group[g].everywhere);
+        ownership->start_failed = !refused && !(ownership->adopted && c->settings->group[g].everywhere);
 }
 
 static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cluster_event *event,
                                    const char *text)
 {
-        struct group_ownership *t = &c->ownership[g];
+        struct group_ownership *ownership = &c->ownership[g];
         bool degraded = !event->yes, unable = degraded && event->not_ready;
 
-        text_copy(t->degraded_reason, sizeof(t->degraded_reason), degraded ? text : "");
-        t->files_missing = degraded && event->files_missing;
-        uint8_t partial = unable && !t->files_missing ? event->partial : 0;
-        bool regained = t->not_ready &&
-                        (!unable || (partial && (!t->partial || t->links_down) && !event->links_down));
-        bool same = t->degraded == degraded && t->not_ready == unable && !t->partial == !partial;
-        c->changed |= t->partial != partial;
-        t->partial = partial;
-        t->links_down = event->links_down;
-        if (regained && t->freezing.phase != FREEZE_NONE)
+        text_copy(ownership->degraded_reason, sizeof(ownership->degraded_reason), degraded ? text : "");
+        ownership->files_missing = degraded && event->files_missing;
+        uint8_t partial = unable && !ownership->files_missing ? event->partial : 0;
+        bool regained = ownership->not_ready &&
+                        (!unable ||
+                         (partial && (!ownership->partial || ownership->links_down) && !event->links_down));
+        bool same = ownership->degraded == degraded && ownership->not_ready == unable &&
+                    !ownership->partial == !partial;
+        c->changed |= ownership->partial != partial;
+        ownership->partial = partial;
+        ownership->links_down = event->links_down;
+        if (regained && ownership->freezing.phase != FREEZE_NONE)
                 arbiter_wait_for_peer_heartbeats(c);
         if (same)
                 return;
         bool blocked = unable && !cluster_may_run_group_partially(c, g);
-        t->degraded = degraded;
-        t->not_ready = unable;
+        ownership->degraded = degraded;
+        ownership->not_ready = unable;
         c->changed = true;
         cluster_log(c, EVENT_LINK, degraded ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE,
                     group_name_at(c, g), "%s; this node %s the group %s%s", text,
@@ -151,28 +153,28 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
 
         if (g >= c->settings->group_count)
                 return;
-        struct group_ownership *t = &c->ownership[g];
-        if (!is_event_expected(t, event))
+        struct group_ownership *ownership = &c->ownership[g];
+        if (!is_event_expected(ownership, event))
                 /* The event is outdated, such as STARTED after a stop was requested. The result of the stop
                  * follows. */
                 return;
         if (event->type == CLUSTER_EV_START_FAILED || event->type == CLUSTER_EV_FAILED)
-                text_copy(t->failure, sizeof(t->failure), text);
+                text_copy(ownership->failure, sizeof(ownership->failure), text);
         switch (event->type) {
         case CLUSTER_EV_WARMED:
-                t->warm_ready = true;
+                ownership->warm_ready = true;
                 ownership_set_state(c, g, OWNERSHIP_WARM);
                 break;
-        case CLUSTER_EV_SERVING: t->freezing.unserved = (struct epoch){0}; break;
+        case CLUSTER_EV_SERVING: ownership->freezing.unserved = (struct epoch){0}; break;
         case CLUSTER_EV_STARTED:
-                t->freezing.resuming &= !event->yes;
+                ownership->freezing.resuming &= !event->yes;
                 /* An adopted group was never stopped, so do not report a start. */
-                if (t->adopted)
+                if (ownership->adopted)
                         cluster_log(c, EVENT_TRACE, CODE_NONE, group_name_at(c, g),
                                     "kept running on %s while haven-core restarted",
                                     cluster_node_name(c, c->settings->self));
                 else
-                        cluster_log_group_started(c, g, t->epoch);
+                        cluster_log_group_started(c, g, ownership->epoch);
                 ownership_set_state(c, g, OWNERSHIP_STARTED);
                 break;
         case CLUSTER_EV_START_FAILED:
@@ -180,7 +182,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
         case CLUSTER_EV_FAILED:
                 cluster_log(c, EVENT_GROUP_FAILED, CODE_RUN_FAILED, group_name_at(c, g), "failed on %s: %s",
                             cluster_node_name(c, c->settings->self), text);
-                if (t->freezing.phase != FREEZE_NONE)
+                if (ownership->freezing.phase != FREEZE_NONE)
                         ownership_stop_group(c, g, "the group has failed");
                 else
                         ownership_set_state(c, g, OWNERSHIP_FAILED);
@@ -188,21 +190,21 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
         case CLUSTER_EV_FROZEN: freeze_handle_event(c, g, event); break;
         case CLUSTER_EV_EPOCH_ENDED: on_epoch_ended(c, g, text); break;
         case CLUSTER_EV_KEPT:
-                c->changed |= t->kept != event->kept;
-                t->kept = event->kept;
+                c->changed |= ownership->kept != event->kept;
+                ownership->kept = event->kept;
                 break;
         case CLUSTER_EV_RELEASED:
-                t->released = true;
+                ownership->released = true;
                 c->changed = true;
                 break;
         case CLUSTER_EV_STOPPED:
-                if (!epoch_is_none(t->epoch))
+                if (!epoch_is_none(ownership->epoch))
                         log_group_stopped(c, g);
                 end_ownership(c, g);
                 break;
         case CLUSTER_EV_STOP_FAILED: on_stop_failed(c, g, text); break;
         case CLUSTER_EV_RESTARTING:
-                t->restarting = event->yes;
+                ownership->restarting = event->yes;
                 restart_with_update_restart_flag(c, g);
                 break;
         case CLUSTER_EV_MIGRATED:

@@ -16,9 +16,9 @@ struct provider_location {
         bool moving; /* `node` is about to stop the provider for a switchover */
 };
 
-static bool is_restarting(const struct group_report *h)
+static bool is_restarting(const struct group_report *report)
 {
-        return h->state == OWNERSHIP_STARTED && h->start_failed;
+        return report->state == OWNERSHIP_STARTED && report->start_failed;
 }
 
 /* Returns where the provider (a group that others name in `restart-with`) is running. During a switchover,
@@ -167,10 +167,10 @@ const char *restart_with_frozen_stop_reason(struct cluster *c, uint8_t g)
          * (setting `after`). */
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
-                const struct group_ownership *t = &c->ownership[provider];
-                bool freezes_next = t->state == OWNERSHIP_STARTED && is_moving_away(c, provider);
-                if (freezes_next || t->freezing.phase != FREEZE_NONE || t->freezing.resuming ||
-                    is_frozen_for_failback(c, provider))
+                const struct group_ownership *ownership = &c->ownership[provider];
+                bool freezes_next = ownership->state == OWNERSHIP_STARTED && is_moving_away(c, provider);
+                if (freezes_next || ownership->freezing.phase != FREEZE_NONE ||
+                    ownership->freezing.resuming || is_frozen_for_failback(c, provider))
                         return NULL;
         }
         return restart_reason(c, g);
@@ -227,16 +227,17 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
  * `restart-with` have begun to stop. */
 void restart_with_update_restart_flag(struct cluster *c, uint8_t provider)
 {
-        struct group_ownership *t = &c->ownership[provider];
-        bool announces = (t->state == OWNERSHIP_STARTED || (t->state == OWNERSHIP_STARTING && t->adopted)) &&
-                         (t->restarting ||
-                          (t->announces_restart && !c->settings->group[provider].everywhere &&
+        struct group_ownership *ownership = &c->ownership[provider];
+        bool announces = (ownership->state == OWNERSHIP_STARTED ||
+                          (ownership->state == OWNERSHIP_STARTING && ownership->adopted)) &&
+                         (ownership->restarting ||
+                          (ownership->announces_restart && !c->settings->group[provider].everywhere &&
                            has_dependent_in_states(c, provider,
                                                    1U << OWNERSHIP_STARTING | 1U << OWNERSHIP_STARTED |
                                                            FROZEN_STATE_BIT)));
 
-        c->changed |= announces != t->announces_restart;
-        t->announces_restart = announces;
+        c->changed |= announces != ownership->announces_restart;
+        ownership->announces_restart = announces;
 }
 
 bool cluster_is_group_restarting(const struct cluster *c, uint8_t group)

@@ -12,29 +12,30 @@
 
 #include <assert.h>
 
-static bool is_running(const struct cluster_ownership *t)
+static bool is_running(const struct cluster_ownership *ownership)
 {
-        return t->state != OWNERSHIP_NONE && t->state != OWNERSHIP_WARM;
+        return ownership->state != OWNERSHIP_NONE && ownership->state != OWNERSHIP_WARM;
 }
 
-void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *t)
+void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *ownership)
 {
-        if ((epoch_is_none(t->sealed) && !is_running(t)) || c->unconfigured_count == CLUSTER_GROUPS_MAX)
+        if ((epoch_is_none(ownership->sealed) && !is_running(ownership)) ||
+            c->unconfigured_count == CLUSTER_GROUPS_MAX)
                 return;
-        c->unconfigured[c->unconfigured_count++] = *t;
-        if (is_running(t))
+        c->unconfigured[c->unconfigured_count++] = *ownership;
+        if (is_running(ownership))
                 cluster_log(
                         c, EVENT_GROUP_BLOCKED, CODE_GROUP_NOT_CONFIGURED, "",
                         "a group that was removed from the configuration (internal ID %08x) still runs here. It cannot be stopped separately, so this node stops all of its groups. In the future, run 'haven stop GROUP' before you remove a group",
-                        t->group);
+                        ownership->group);
 }
 
-void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *t)
+void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *ownership)
 {
         for (uint8_t i = 0; i < c->unconfigured_count; i++) {
                 if (c->unconfigured[i].group != group)
                         continue;
-                *t = (struct group_ownership){.sealed = c->unconfigured[i].sealed};
+                *ownership = (struct group_ownership){.sealed = c->unconfigured[i].sealed};
                 c->unconfigured[i] = c->unconfigured[--c->unconfigured_count];
                 return;
         }

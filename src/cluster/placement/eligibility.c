@@ -191,14 +191,15 @@ void eligibility_set_provider_holder(struct cluster *c, uint8_t g, uint8_t node)
  * because its node has more recent knowledge than this one. */
 static uint64_t settled_provider_holder(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct group_ownership *t = &c->ownership[g];
+        const struct group_ownership *ownership = &c->ownership[g];
 
-        if (!t->provider_holder ||
-            instant_before(c->now, instant_add(t->provider_holder_since, PROVIDER_HOLDER_SETTLE_TIME)))
+        if (!ownership->provider_holder ||
+            instant_before(c->now,
+                           instant_add(ownership->provider_holder_since, PROVIDER_HOLDER_SETTLE_TIME)))
                 return 0;
         bool started = a && a->owner != NODE_NONE && peer_is_online(c, a->owner) &&
                        cluster_group_report(c, a->owner, g).state == OWNERSHIP_STARTED;
-        return started ? t->provider_holder & 1ULL << a->owner : t->provider_holder;
+        return started ? ownership->provider_holder & 1ULL << a->owner : ownership->provider_holder;
 }
 
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query)

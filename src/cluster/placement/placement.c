@@ -384,70 +384,72 @@ static bool is_placed_before(const struct colocation_unit *a, const struct coloc
         return a->main_group < b->main_group;
 }
 
-static void insert_in_placement_order(struct placement_context *s, struct colocation_unit u)
+static void insert_in_placement_order(struct placement_context *ctx, struct colocation_unit u)
 {
-        uint8_t i = s->unit_count++;
+        uint8_t i = ctx->unit_count++;
 
-        for (; i > 0 && is_placed_before(&u, &s->unit[i - 1]); i--)
-                s->unit[i] = s->unit[i - 1];
-        s->unit[i] = u;
+        for (; i > 0 && is_placed_before(&u, &ctx->unit[i - 1]); i--)
+                ctx->unit[i] = ctx->unit[i - 1];
+        ctx->unit[i] = u;
         if (u.rank == RANK_ELIGIBLE)
-                s->resident[u.owner] |= u.groups;
+                ctx->resident[u.owner] |= u.groups;
 }
 
 /* --- Choosing a node --- */
 
 /* Returns whether the colocated groups `u` fit on the node without displacing other groups. */
-static bool fits_without_displacing(const struct placement_context *s, const struct colocation_unit *u,
+static bool fits_without_displacing(const struct placement_context *ctx, const struct colocation_unit *u,
                                     uint8_t node)
 {
-        return placement_groups_fit_on_node(s->q, u->groups, s->placed[node] | s->resident[node], node, NULL);
+        return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node] | ctx->resident[node], node,
+                                            NULL);
 }
 
 /* Returns whether the colocated groups `u` fit on the node if they displace the groups that come later in the
  * order of placement. */
-static bool fits_by_displacing(const struct placement_context *s, const struct colocation_unit *u,
+static bool fits_by_displacing(const struct placement_context *ctx, const struct colocation_unit *u,
                                uint8_t node)
 {
-        return placement_groups_fit_on_node(s->q, u->groups, s->placed[node], node, NULL);
+        return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node], node, NULL);
 }
 
-static bool always_fits(const struct placement_context *s, const struct colocation_unit *u, uint8_t node)
+static bool always_fits(const struct placement_context *ctx, const struct colocation_unit *u, uint8_t node)
 {
         return true;
 }
 
-typedef bool capacity_check_fn(const struct placement_context *s, const struct colocation_unit *u,
+typedef bool capacity_check_fn(const struct placement_context *ctx, const struct colocation_unit *u,
                                uint8_t node);
 
 /* Returns the preference score of the i-th node in the node list of the group `lead`. Callers break ties by
  * the order of the list. */
-static int32_t preference_score(const struct placement_context *s, const struct cluster_group *lead,
+static int32_t preference_score(const struct placement_context *ctx, const struct cluster_group *lead,
                                 uint8_t i)
 {
-        return (int32_t)lead->preference[i] - s->q->penalty[lead->node[i]];
+        return (int32_t)lead->preference[i] - ctx->q->penalty[lead->node[i]];
 }
 
-static uint8_t find_best_node(const struct placement_context *s, const struct colocation_unit *u,
+static uint8_t find_best_node(const struct placement_context *ctx, const struct colocation_unit *u,
                               enum eligibility wanted, capacity_check_fn *has_capacity)
 {
-        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
         uint8_t best = NODE_NONE;
 
         for (uint8_t i = 0; i < lead->node_count; i++)
-                if ((best == NODE_NONE || preference_score(s, lead, i) > preference_score(s, lead, best)) &&
-                    eligibility_rank(placement_eligibility_for_groups(s->q, u->groups, lead->node[i])) ==
+                if ((best == NODE_NONE ||
+                     preference_score(ctx, lead, i) > preference_score(ctx, lead, best)) &&
+                    eligibility_rank(placement_eligibility_for_groups(ctx->q, u->groups, lead->node[i])) ==
                             eligibility_rank(wanted) &&
-                    has_capacity(s, u, lead->node[i]))
+                    has_capacity(ctx, u, lead->node[i]))
                         best = i;
         return best == NODE_NONE ? NODE_NONE : lead->node[best];
 }
 
 /* Returns the most preferred node that ranks above the current owner, is eligible, and has been stable for
  * long enough. Returns NODE_NONE if there is none. */
-static uint8_t failback_target(const struct placement_context *s, const struct colocation_unit *u)
+static uint8_t failback_target(const struct placement_context *ctx, const struct colocation_unit *u)
 {
-        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
         const uint8_t *owner_entry = memchr(lead->node, u->owner, lead->node_count);
         uint8_t own = owner_entry ? (uint8_t)(owner_entry - lead->node) : lead->node_count, best = own;
 
@@ -457,10 +459,10 @@ static uint8_t failback_target(const struct placement_context *s, const struct c
                 uint8_t node = lead->node[i];
                 int32_t ahead = best == lead->node_count
                                         ? 1
-                                        : preference_score(s, lead, i) - preference_score(s, lead, best);
+                                        : preference_score(ctx, lead, i) - preference_score(ctx, lead, best);
                 if ((ahead > 0 || (ahead == 0 && i < best)) &&
-                    placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_OK &&
-                    s->q->stable[u->main_group] & BIT(node) && fits_without_displacing(s, u, node))
+                    placement_eligibility_for_groups(ctx->q, u->groups, node) == ELIGIBILITY_OK &&
+                    ctx->q->stable[u->main_group] & BIT(node) && fits_without_displacing(ctx, u, node))
                         best = i;
         }
         return best == own ? NODE_NONE : lead->node[best];
@@ -484,7 +486,7 @@ static uint8_t find_node_to_retry(const struct placement_context *s, const struc
 
 /* Returns how badly the node serves the colocated groups `u`: a degraded node is worse than any number of
  * missing addresses. */
-static unsigned partial_service_cost(const struct placement_context *s, const struct colocation_unit *u,
+static unsigned partial_service_cost(const struct placement_context *ctx, const struct colocation_unit *u,
                                      uint8_t node)
 {
         unsigned missing = 0;
@@ -492,25 +494,25 @@ static unsigned partial_service_cost(const struct placement_context *s, const st
 
         for (uint64_t left = u->groups; left; left &= left - 1) {
                 int g = __builtin_ctzll(left);
-                missing += s->q->partial[g][node] & ~PARTIAL_DEGRADED;
-                degraded |= s->q->partial[g][node] & PARTIAL_DEGRADED ||
-                            eligibility_rank(s->q->eligibility[g][node]) == RANK_DEGRADED;
+                missing += ctx->q->partial[g][node] & ~PARTIAL_DEGRADED;
+                degraded |= ctx->q->partial[g][node] & PARTIAL_DEGRADED ||
+                            eligibility_rank(ctx->q->eligibility[g][node]) == RANK_DEGRADED;
         }
         return missing + (degraded ? CLUSTER_GROUPS_MAX * PARTIAL_DEGRADED : 0);
 }
 
 /* Returns the best of the nodes that lack some interfaces, or NODE_NONE. The owner wins a tie. */
-static uint8_t find_best_partial_node(const struct placement_context *s, const struct colocation_unit *u)
+static uint8_t find_best_partial_node(const struct placement_context *ctx, const struct colocation_unit *u)
 {
-        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
         uint8_t best = NODE_NONE;
 
         for (uint8_t i = 0; i < lead->node_count; i++) {
                 uint8_t node = lead->node[i];
-                if (placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_PARTIAL &&
-                    fits_without_displacing(s, u, node) &&
-                    (best == NODE_NONE || partial_service_cost(s, u, node) <
-                                                  partial_service_cost(s, u, best) + (node == u->owner)))
+                if (placement_eligibility_for_groups(ctx->q, u->groups, node) == ELIGIBILITY_PARTIAL &&
+                    fits_without_displacing(ctx, u, node) &&
+                    (best == NODE_NONE || partial_service_cost(ctx, u, node) <
+                                                  partial_service_cost(ctx, u, best) + (node == u->owner)))
                         best = node;
         }
         return best;
@@ -521,127 +523,127 @@ static struct placement make_placement(uint8_t node, enum placement_reason why)
         return (struct placement){.to = node, .reason = why};
 }
 
-static struct placement choose_stay_or_failback(const struct placement_context *s,
+static struct placement choose_stay_or_failback(const struct placement_context *ctx,
                                                 const struct colocation_unit *u)
 {
         uint8_t node;
 
         if (u->move_target == u->owner)
                 return make_placement(u->owner, PLACEMENT_MANUAL_MOVE);
-        node = failback_target(s, u);
+        node = failback_target(ctx, u);
         return node != NODE_NONE ? make_placement(node, PLACEMENT_FAILBACK)
                                  : make_placement(u->owner, PLACEMENT_STAYS);
 }
 
-static struct placement choose_node(const struct placement_context *s, const struct colocation_unit *u)
+static struct placement choose_node(const struct placement_context *ctx, const struct colocation_unit *u)
 {
         uint8_t node;
 
         if (u->move_target != NODE_NONE && u->move_target != u->owner &&
-            placement_is_move_target(s->q, u->groups, u->move_target) &&
-            fits_without_displacing(s, u, u->move_target))
+            placement_is_move_target(ctx->q, u->groups, u->move_target) &&
+            fits_without_displacing(ctx, u, u->move_target))
                 return make_placement(u->move_target, PLACEMENT_MANUAL_MOVE);
-        if (u->rank == RANK_ELIGIBLE && fits_by_displacing(s, u, u->owner))
-                return choose_stay_or_failback(s, u);
-        node = find_best_node(s, u, ELIGIBILITY_OK, fits_without_displacing);
+        if (u->rank == RANK_ELIGIBLE && fits_by_displacing(ctx, u, u->owner))
+                return choose_stay_or_failback(ctx, u);
+        node = find_best_node(ctx, u, ELIGIBILITY_OK, fits_without_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_PREFERRED);
-        node = find_best_node(s, u, ELIGIBILITY_OK, fits_by_displacing);
+        node = find_best_node(ctx, u, ELIGIBILITY_OK, fits_by_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DISPLACES_OTHERS);
-        node = degraded_provider_holder(s->q, u->groups);
-        if (node != NODE_NONE && fits_without_displacing(s, u, node))
+        node = degraded_provider_holder(ctx->q, u->groups);
+        if (node != NODE_NONE && fits_without_displacing(ctx, u, node))
                 return make_placement(node, PLACEMENT_DEGRADED_NODE);
-        if (u->rank == RANK_DEGRADED && fits_without_displacing(s, u, u->owner))
+        if (u->rank == RANK_DEGRADED && fits_without_displacing(ctx, u, u->owner))
                 return make_placement(u->owner, PLACEMENT_DEGRADED_NODE);
-        node = find_best_node(s, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
+        node = find_best_node(ctx, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DEGRADED_NODE);
-        node = find_best_partial_node(s, u);
+        node = find_best_partial_node(ctx, u);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_PARTIAL);
-        node = u->groups & s->q->retried ? find_node_to_retry(s, u) : NODE_NONE;
+        node = u->groups & ctx->q->retried ? find_node_to_retry(ctx, u) : NODE_NONE;
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_RETRY);
-        if (u->rank == RANK_NOT_READY && fits_without_displacing(s, u, u->owner))
+        if (u->rank == RANK_NOT_READY && fits_without_displacing(ctx, u, u->owner))
                 return make_placement(u->owner, PLACEMENT_NO_NODE_READY);
-        if (find_best_node(s, u, ELIGIBILITY_OK, always_fits) != NODE_NONE)
+        if (find_best_node(ctx, u, ELIGIBILITY_OK, always_fits) != NODE_NONE)
                 return make_placement(NODE_NONE, PLACEMENT_NO_CAPACITY);
-        if (find_best_node(s, u, ELIGIBILITY_NOT_READY, always_fits) != NODE_NONE)
+        if (find_best_node(ctx, u, ELIGIBILITY_NOT_READY, always_fits) != NODE_NONE)
                 return make_placement(NODE_NONE, PLACEMENT_NO_NODE_READY);
         return make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
 }
 
 /* Places each group that was left out of the unit on `node`, where the rest of the unit runs, if that node may
  * run the group and those that it depends on. `node` is NODE_NONE while the rest has no owner or is moving. */
-static void place_failed_dependents(struct placement_context *s, const struct colocation_unit *u,
+static void place_failed_dependents(struct placement_context *ctx, const struct colocation_unit *u,
                                     uint8_t node, struct placement *ret)
 {
         uint64_t unusable = 0;
 
         for (uint64_t left = u->failed_dependents; left; left &= left - 1)
                 if (node == NODE_NONE ||
-                    !eligibility_is_usable(s->q->eligibility[__builtin_ctzll(left)][node]))
+                    !eligibility_is_usable(ctx->q->eligibility[__builtin_ctzll(left)][node]))
                         unusable |= left & -left;
         uint64_t usable =
-                u->failed_dependents & ~with_dependents(s->q->settings, u->failed_dependents, unusable);
-        if (usable &&
-            !placement_groups_fit_on_node(s->q, usable, s->placed[node] | s->resident[node], node, NULL))
+                u->failed_dependents & ~with_dependents(ctx->q->settings, u->failed_dependents, unusable);
+        if (usable && !placement_groups_fit_on_node(ctx->q, usable, ctx->placed[node] | ctx->resident[node],
+                                                    node, NULL))
                 usable = 0;
         if (usable)
-                s->placed[node] |= usable;
+                ctx->placed[node] |= usable;
         for (uint64_t left = u->failed_dependents; left; left &= left - 1) {
                 struct placement *p = &ret[__builtin_ctzll(left)];
                 *p = usable & left & -left ? make_placement(node, PLACEMENT_RETRY)
                                            : make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
                 /* A group that waits for an interface leaves its node only after the rest has. */
-                if (u->owner != NODE_NONE && owns_all(s->q, left & -left, u->owner) &&
-                    s->q->eligibility[__builtin_ctzll(left)][u->owner] == ELIGIBILITY_NOT_READY)
+                if (u->owner != NODE_NONE && owns_all(ctx->q, left & -left, u->owner) &&
+                    ctx->q->eligibility[__builtin_ctzll(left)][u->owner] == ELIGIBILITY_NOT_READY)
                         *p = make_placement(u->owner, PLACEMENT_NO_NODE_READY);
                 p->main_group = (uint8_t)__builtin_ctzll(left);
                 p->unit = left & -left;
         }
 }
 
-static void place_colocated_groups(struct placement_context *s, const struct colocation_unit *u,
+static void place_colocated_groups(struct placement_context *ctx, const struct colocation_unit *u,
                                    struct placement *ret)
 {
         if (u->rank == RANK_ELIGIBLE)
-                s->resident[u->owner] &= ~u->groups;
-        struct placement p = choose_node(s, u);
+                ctx->resident[u->owner] &= ~u->groups;
+        struct placement p = choose_node(ctx, u);
         p.main_group = u->main_group;
         p.unit = u->groups;
         if (p.to != NODE_NONE)
-                s->placed[p.to] |= u->groups;
+                ctx->placed[p.to] |= u->groups;
         for (uint64_t left = u->groups; left; left &= left - 1)
                 ret[__builtin_ctzll(left)] = p;
-        place_failed_dependents(s, u, p.to == u->owner ? p.to : NODE_NONE, ret);
+        place_failed_dependents(ctx, u, p.to == u->owner ? p.to : NODE_NONE, ret);
 }
 
 /* Returns another node on which the placed groups `u` are eligible and fit, preferably their owner. */
-static uint8_t find_other_node(const struct placement_context *s, const struct colocation_unit *u,
+static uint8_t find_other_node(const struct placement_context *ctx, const struct colocation_unit *u,
                                uint8_t node)
 {
-        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
+        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
         uint8_t found = NODE_NONE;
 
         for (uint8_t i = 0; i < lead->node_count; i++) {
                 uint8_t other = lead->node[i];
                 if (other != node && (found == NODE_NONE || other == u->owner) &&
-                    placement_eligibility_for_groups(s->q, u->groups, other) == ELIGIBILITY_OK &&
-                    fits_without_displacing(s, u, other))
+                    placement_eligibility_for_groups(ctx->q, u->groups, other) == ELIGIBILITY_OK &&
+                    fits_without_displacing(ctx, u, other))
                         found = other;
         }
         return found;
 }
 
-static void change_placement(struct placement_context *s, const struct colocation_unit *u, uint8_t node,
+static void change_placement(struct placement_context *ctx, const struct colocation_unit *u, uint8_t node,
                              enum placement_reason why, struct placement *ret)
 {
         if (ret[u->main_group].to != NODE_NONE)
-                s->placed[ret[u->main_group].to] &= ~u->groups;
+                ctx->placed[ret[u->main_group].to] &= ~u->groups;
         if (node != NODE_NONE)
-                s->placed[node] |= u->groups;
+                ctx->placed[node] |= u->groups;
         for (uint64_t left = u->groups; left; left &= left - 1) {
                 ret[__builtin_ctzll(left)].to = node;
                 ret[__builtin_ctzll(left)].reason = why;
@@ -650,46 +652,46 @@ static void change_placement(struct placement_context *s, const struct colocatio
 
 /* Makes room for the groups `u`, which fit on no node that is ready, by moving one unit of the same priority that can also run
  * elsewhere. A short interruption of that unit is better than an outage of these groups. */
-static bool make_room(struct placement_context *s, const struct colocation_unit *u, enum eligibility wanted,
+static bool make_room(struct placement_context *ctx, const struct colocation_unit *u, enum eligibility wanted,
                       struct placement *ret)
 {
         struct placement waiting = ret[u->main_group];
 
-        change_placement(s, u, NODE_NONE, waiting.reason, ret);
-        for (const struct colocation_unit *v = s->unit; v < s->unit + s->unit_count; v++) {
+        change_placement(ctx, u, NODE_NONE, waiting.reason, ret);
+        for (const struct colocation_unit *v = ctx->unit; v < ctx->unit + ctx->unit_count; v++) {
                 uint8_t node = ret[v->main_group].to;
                 if (node == NODE_NONE || v->priority > u->priority || v->in_maintenance ||
                     v->failed_dependents || v->move_target == node ||
-                    !placement_groups_fit_on_node(s->q, u->groups, s->placed[node] & ~v->groups, node,
+                    !placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node] & ~v->groups, node,
                                                   NULL) ||
-                    placement_eligibility_for_groups(s->q, u->groups, node) != wanted)
+                    placement_eligibility_for_groups(ctx->q, u->groups, node) != wanted)
                         continue;
-                uint8_t other = find_other_node(s, v, node);
+                uint8_t other = find_other_node(ctx, v, node);
                 /* If the waiting owner cannot take `v` either, it lacks its network. */
                 if (other == NODE_NONE || (waiting.to != NODE_NONE && other != waiting.to))
                         continue;
-                change_placement(s, v, other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM,
+                change_placement(ctx, v, other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM,
                                  ret);
-                change_placement(s, u, node, wanted == ELIGIBILITY_OK ? PLACEMENT_PREFERRED : PLACEMENT_RETRY,
-                                 ret);
+                change_placement(ctx, u, node,
+                                 wanted == ELIGIBILITY_OK ? PLACEMENT_PREFERRED : PLACEMENT_RETRY, ret);
                 return true;
         }
-        change_placement(s, u, waiting.to, waiting.reason, ret);
+        change_placement(ctx, u, waiting.to, waiting.reason, ret);
         return false;
 }
 
 /* Places a group that is suspended for maintenance on its current owner, unless that node is offline. The
  * group thus keeps its share of the node's capacity, whatever its priority is. */
-static struct placement keep_in_place(struct placement_context *s, uint8_t g)
+static struct placement keep_in_place(struct placement_context *ctx, uint8_t g)
 {
-        const struct assignment *a = find_assignment(s->q, g);
+        const struct assignment *a = find_assignment(ctx->q, g);
         struct placement p = {
                 .to = NODE_NONE, .reason = PLACEMENT_SUSPENDED, .main_group = g, .unit = BIT(g)};
 
-        if (a && a->owner < s->q->settings->node_count &&
-            s->q->eligibility[g][a->owner] != ELIGIBILITY_OFFLINE) {
+        if (a && a->owner < ctx->q->settings->node_count &&
+            ctx->q->eligibility[g][a->owner] != ELIGIBILITY_OFFLINE) {
                 p.to = a->owner;
-                s->placed[p.to] |= BIT(g);
+                ctx->placed[p.to] |= BIT(g);
         }
         return p;
 }

@@ -134,17 +134,18 @@ struct planned_obstacle planned_predict_standby(const struct cluster *c, uint8_t
         return o;
 }
 
-struct planned_obstacle planned_predict_command(const struct cluster *c, const struct cluster_command *o)
+struct planned_obstacle planned_predict_command(const struct cluster *c,
+                                                const struct cluster_command *command)
 {
         struct planned_obstacle found = {0};
-        int g = cluster_group_index(c, o->group);
+        int g = cluster_group_index(c, command->group);
 
-        if (o->type == COMMAND_STANDBY && o->node < c->settings->node_count)
-                return planned_predict_standby(c, o->node, UINT64_MAX);
-        if (o->type != COMMAND_MOVE || g < 0)
+        if (command->type == COMMAND_STANDBY && command->node < c->settings->node_count)
+                return planned_predict_standby(c, command->node, UINT64_MAX);
+        if (command->type != COMMAND_MOVE || g < 0)
                 return found;
         const struct assignment *a = group_assignment(c, (uint8_t)g);
-        uint8_t to = command_resolve_move_target(c, (uint8_t)g, o->node);
+        uint8_t to = command_resolve_move_target(c, (uint8_t)g, command->node);
         /* A degraded target is one that a cloud provider already routes the addresses to. */
         if (to != NODE_NONE && is_served(c, (uint8_t)g, a) && to != a->owner &&
             eligibility_of_node(c, (uint8_t)g, to) != ELIGIBILITY_DEGRADED)
@@ -173,14 +174,14 @@ bool planned_is_promotion_in_progress(const struct cluster *c, uint8_t g, uint8_
 void planned_set_verification(struct cluster *c, const struct verification_masks *masks)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                struct group_ownership *t = &c->ownership[g];
+                struct group_ownership *ownership = &c->ownership[g];
                 enum verification v = verification_from_masks(masks, g);
                 bool pinned = masks->pinned >> g & 1;
                 /* A start or stop in progress is reported anyway, so this costs a failover no message. */
-                c->changed |= (v != t->verification || pinned != t->pinned) &&
-                              (t->state == OWNERSHIP_NONE || t->state == OWNERSHIP_STARTED);
-                t->verification = v;
-                t->pinned = pinned;
+                c->changed |= (v != ownership->verification || pinned != ownership->pinned) &&
+                              (ownership->state == OWNERSHIP_NONE || ownership->state == OWNERSHIP_STARTED);
+                ownership->verification = v;
+                ownership->pinned = pinned;
         }
 }
 

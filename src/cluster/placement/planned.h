@@ -19,7 +19,8 @@ struct planned_obstacle {
 /* Predicts which of the groups in the mask `groups` would stop if `node` were put in standby. */
 struct planned_obstacle planned_predict_standby(const struct cluster *c, uint8_t node, uint64_t groups);
 /* Predicts the same for an operator's command. Only standby and move can have an obstacle. */
-struct planned_obstacle planned_predict_command(const struct cluster *c, const struct cluster_command *o);
+struct planned_obstacle planned_predict_command(const struct cluster *c,
+                                                const struct cluster_command *command);
 
 /* Returns the worst verification that the node reports for the group and the groups colocated with it. */
 enum verification planned_verification_on_node(const struct cluster *c, uint8_t g, uint8_t node);

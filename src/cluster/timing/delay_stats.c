@@ -8,9 +8,9 @@ static const uint16_t timeout_steps_ms[] = {30, 40, 60, 80, 100, 150, 170, 200, 
 
 #define TIMEOUT_STEP_COUNT (sizeof(timeout_steps_ms) / sizeof(timeout_steps_ms[0]))
 
-void delay_stats_record(struct delay_stats *p, uint8_t source, uint8_t node, span late, instant now)
+void delay_stats_record(struct delay_stats *stats, uint8_t source, uint8_t node, span late, instant now)
 {
-        struct delay_source *s = &p->source[source];
+        struct delay_source *s = &stats->source[source];
 
         if (late.us <= s->worst || late.us > UINT32_MAX)
                 return;
@@ -34,19 +34,19 @@ static void add_sample_to_period(struct delay_source *s, uint32_t at)
         s->worst = 0;
 }
 
-bool delay_stats_end_sample_if_due(struct delay_stats *p, instant now, span round)
+bool delay_stats_end_sample_if_due(struct delay_stats *stats, instant now, span round)
 {
-        if (p->round_start.us == INSTANT_LONG_AGO.us)
-                p->round_start = now;
-        if (!instant_reached(now, instant_add(p->round_start, round)))
+        if (stats->round_start.us == INSTANT_LONG_AGO.us)
+                stats->round_start = now;
+        if (!instant_reached(now, instant_add(stats->round_start, round)))
                 return false;
-        p->round_start = now;
+        stats->round_start = now;
         for (unsigned i = 0; i < DELAY_SOURCE_COUNT; i++)
-                add_sample_to_period(&p->source[i], p->current_period);
-        if (p->source[0].period[p->current_period].rounds == DELAY_SAMPLES_PER_PERIOD) {
-                p->current_period = (p->current_period + 1) % DELAY_PERIOD_COUNT;
+                add_sample_to_period(&stats->source[i], stats->current_period);
+        if (stats->source[0].period[stats->current_period].rounds == DELAY_SAMPLES_PER_PERIOD) {
+                stats->current_period = (stats->current_period + 1) % DELAY_PERIOD_COUNT;
                 for (unsigned i = 0; i < DELAY_SOURCE_COUNT; i++)
-                        p->source[i].period[p->current_period] = (struct delay_period){0};
+                        stats->source[i].period[stats->current_period] = (struct delay_period){0};
         }
         return true;
 }
@@ -100,12 +100,12 @@ static span expected_worst_delay(const struct delay_period *all)
         return span_max(twice, span_us((int64_t)(mean + 13 * deviation)));
 }
 
-struct delay_summary delay_stats_summarize(const struct delay_stats *p)
+struct delay_summary delay_stats_summarize(const struct delay_stats *stats)
 {
         struct delay_summary v = {.source = DELAY_SOURCE_SELF, .too_few_rounds = true};
 
         for (uint8_t i = 0; i < DELAY_SOURCE_COUNT; i++) {
-                struct delay_period all = merge_delay_periods(&p->source[i], p->current_period);
+                struct delay_period all = merge_delay_periods(&stats->source[i], stats->current_period);
                 span needs = expected_worst_delay(&all);
                 v.too_few_rounds = all.rounds < TUNING_SAMPLES_MIN;
                 if (needs.us <= v.expected_max.us) {

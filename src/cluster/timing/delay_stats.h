@@ -71,12 +71,12 @@ struct delay_summary {
 };
 
 /* Records a delay of `late` for this source, caused by `node`. */
-void delay_stats_record(struct delay_stats *p, uint8_t source, uint8_t node, span late, instant now);
+void delay_stats_record(struct delay_stats *stats, uint8_t source, uint8_t node, span late, instant now);
 /* Ends the current sampling interval if it has lasted for `round`, and returns whether it did. Must be called
  * periodically. */
-bool delay_stats_end_sample_if_due(struct delay_stats *p, instant now, span round);
+bool delay_stats_end_sample_if_due(struct delay_stats *stats, instant now, span round);
 /* Returns the summary of all recorded delays. */
-struct delay_summary delay_stats_summarize(const struct delay_stats *p);
+struct delay_summary delay_stats_summarize(const struct delay_stats *stats);
 
 /* Returns the heartbeat interval for a failure timeout. Here and below, `repeats` means that all nodes
  * retransmit unanswered messages (timing.h). */

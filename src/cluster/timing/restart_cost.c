@@ -24,22 +24,23 @@
 
 void restart_cost_time_start_or_stop(struct cluster *c, uint8_t g, enum ownership_state next)
 {
-        struct group_ownership *t = &c->ownership[g];
-        struct restart_measurement *w = &t->restart;
+        struct group_ownership *ownership = &c->ownership[g];
+        struct restart_measurement *w = &ownership->restart;
         span took = span_between(w->since, c->now);
 
-        if (next == t->state)
+        if (next == ownership->state)
                 return;
         if (w->running && next == OWNERSHIP_STARTED)
                 /* If some services were already running (OWNERSHIP_WARM), this start took less time than a
                  * failover would. Do not let it lower the recorded time. */
                 w->times.start = w->warm ? span_max(w->times.start, took) : took;
-        else if (w->running && next == OWNERSHIP_NONE && t->state == OWNERSHIP_STOPPING)
+        else if (w->running && next == OWNERSHIP_NONE && ownership->state == OWNERSHIP_STOPPING)
                 w->times.stop = took;
-        bool starts = next == OWNERSHIP_STARTING && t->state < OWNERSHIP_STARTING && !t->not_ready;
-        bool stops = next == OWNERSHIP_STOPPING && t->state == OWNERSHIP_STARTED;
-        w->running = (starts || stops) && t->migration.phase == MIGRATION_NONE;
-        w->warm = t->state == OWNERSHIP_WARM;
+        bool starts =
+                next == OWNERSHIP_STARTING && ownership->state < OWNERSHIP_STARTING && !ownership->not_ready;
+        bool stops = next == OWNERSHIP_STOPPING && ownership->state == OWNERSHIP_STARTED;
+        w->running = (starts || stops) && ownership->migration.phase == MIGRATION_NONE;
+        w->warm = ownership->state == OWNERSHIP_WARM;
         w->since = c->now;
 }
 

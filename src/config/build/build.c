@@ -192,10 +192,10 @@ static void report_unknown_check_type(struct config_tree *t, const struct config
         config_error(t, e->place, "unknown check type '%s'; use %s", e->title ? e->title : "", known);
 }
 
-bool config_build_check(struct config_tree *t, const struct config_entry *e, struct config_check *k,
+bool config_build_check(struct config_tree *t, const struct config_entry *e, struct config_check *check,
                         struct config *c)
 {
-        struct setting_target to = {.object = k, .config = c};
+        struct setting_target to = {.object = check, .config = c};
         enum check_type kind;
         uint8_t bytes[CHECK_ENCODED_MAX];
         size_t common_size;
@@ -204,20 +204,20 @@ bool config_build_check(struct config_tree *t, const struct config_entry *e, str
                 report_unknown_check_type(t, e);
                 return false;
         }
-        k->type = kind;
-        k->place = e->place;
+        check->type = kind;
+        check->place = e->place;
         config_build_settings(t, e, "check", e->title, &to);
         if (!config_entry_find(e, "timeout"))
-                k->timeout = span_min(k->timeout, k->interval);
+                check->timeout = span_min(check->timeout, check->interval);
         if (!config_entry_find(e, "quick"))
-                k->quick = k->interval;
-        if (!k->name[0])
-                text_copy(k->name, sizeof(k->name), e->title);
-        if (config_check_encode(k, bytes, &common_size) == -E2BIG)
+                check->quick = check->interval;
+        if (!check->name[0])
+                text_copy(check->name, sizeof(check->name), e->title);
+        if (config_check_encode(check, bytes, &common_size) == -E2BIG)
                 config_error(
                         t, e->place,
                         "check %s: the values in this check section are too long; shorten them to at most %d characters in total",
-                        k->name, CHECK_ENCODED_MAX - 500);
+                        check->name, CHECK_ENCODED_MAX - 500);
         return true;
 }
 
@@ -230,7 +230,7 @@ static void build_checks(struct config_tree *t, const struct config_entry *e, st
 
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *child = e->child[i];
-                struct config_check *k = &list[count], *same = list;
+                struct config_check *check = &list[count], *same = list;
                 if (!child->is_section || strcmp(child->keyword, "check") != 0)
                         continue;
                 if (count == CHECKS_MAX) {
@@ -238,16 +238,16 @@ static void build_checks(struct config_tree *t, const struct config_entry *e, st
                                      e->keyword);
                         break;
                 }
-                if (!config_build_check(t, child, k, c))
+                if (!config_build_check(t, child, check, c))
                         continue;
-                while (same < k && strcmp(same->name, k->name) != 0)
+                while (same < check && strcmp(same->name, check->name) != 0)
                         same++;
-                if (same < k) {
+                if (same < check) {
                         config_report_duplicate(
-                                t, child, k->name, same->place,
+                                t, child, check->name, same->place,
                                 "give one of the two checks a different name, for example name = front");
-                        config_check_destroy(k);
-                        memset(k, 0, sizeof(*k));
+                        config_check_destroy(check);
+                        memset(check, 0, sizeof(*check));
                         continue;
                 }
                 count++;

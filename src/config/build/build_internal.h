@@ -21,7 +21,7 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
 
 /* Defined in build.c. */
 /* Builds one check. Returns false if its type is unknown. */
-bool config_build_check(struct config_tree *t, const struct config_entry *e, struct config_check *k,
+bool config_build_check(struct config_tree *t, const struct config_entry *e, struct config_check *check,
                         struct config *c);
 
 /* Defined in watch.c. */

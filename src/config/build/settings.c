@@ -18,71 +18,73 @@
 /* Buffer size for a value that is quoted in an error message. The limit leaves space for the explanation. */
 #define QUOTED_VALUE_SIZE 200
 
-static void store_value(struct config_tree *t, const struct config_setting *w,
+static void store_value(struct config_tree *t, const struct config_setting *setting,
                         const struct setting_target *to, const struct config_entry *e,
                         const struct config_value *v)
 {
         char why[REASON_SIZE], trap[CONFUSABLE_TEXT_SIZE], shown[QUOTED_VALUE_SIZE];
 
-        if (w->type->parse(w, to, v->text, why, sizeof(why)) == 0)
+        if (setting->type->parse(setting, to, v->text, why, sizeof(why)) == 0)
                 return;
         /* If the value contains a look-alike character, such as a typographic quote, say so in the error.
          * Otherwise the rejected value could look identical to the spelling that the error recommends. */
         bool misleads = unicode_has_confusable(v->text, trap) && !strstr(why, trap);
-        char *open = secret_mask_raw_value(w, v->text); /* Mask secrets, because the message may be logged. */
+        char *open = secret_mask_raw_value(setting,
+                                           v->text); /* Mask secrets, because the message may be logged. */
         bool whole = text_copy(shown, sizeof(shown), open);
         free(open);
-        config_error(t, (struct config_location){e->place.file, v->line}, "%s: '%s%s' %s%s%s", w->name, shown,
-                     whole ? "" : "...", why, misleads ? "; note that " : "", misleads ? trap : "");
+        config_error(t, (struct config_location){e->place.file, v->line}, "%s: '%s%s' %s%s%s", setting->name,
+                     shown, whole ? "" : "...", why, misleads ? "; note that " : "", misleads ? trap : "");
 }
 
-static void store_setting_values(struct config_tree *t, const struct config_setting *w,
+static void store_setting_values(struct config_tree *t, const struct config_setting *setting,
                                  const struct setting_target *to, const struct config_entry *e)
 {
-        if (!w->is_list && e->value_count != 1) {
+        if (!setting->is_list && e->value_count != 1) {
                 if (e->value_count == 0)
-                        config_error(t, e->place, "%s is empty; this setting requires %s", w->name,
-                                     w->type->name);
+                        config_error(t, e->place, "%s is empty; this setting requires %s", setting->name,
+                                     setting->type->name);
                 else
                         config_error(t, e->place, "%s requires exactly one value, but has %zu values",
-                                     w->name, e->value_count);
+                                     setting->name, e->value_count);
                 return;
         }
-        if (w->is_list && e->value_count == 0)
-                config_error(t, e->place, "%s is empty; specify one value or a list such as {a, b}", w->name);
-        if (w->type == &value_type_nodes && t->incomplete)
+        if (setting->is_list && e->value_count == 0)
+                config_error(t, e->place, "%s is empty; specify one value or a list such as {a, b}",
+                             setting->name);
+        if (setting->type == &value_type_nodes && t->incomplete)
                 /* Some node sections may not have been built, so valid node names could be reported as
                  * unknown. */
                 return;
         for (size_t i = 0; i < e->value_count && !config_error_limit_reached(t); i++)
-                store_value(t, w, to, e, &e->value[i]);
+                store_value(t, setting, to, e, &e->value[i]);
 }
 
-static void store_repeated_setting(struct config_tree *t, const struct config_setting *w,
+static void store_repeated_setting(struct config_tree *t, const struct config_setting *setting,
                                    const struct setting_target *to, const struct config_entry *section)
 {
         for (size_t i = 0; i < section->child_count; i++)
-                if (!section->child[i]->is_section && strcmp(section->child[i]->keyword, w->name) == 0)
-                        store_setting_values(t, w, to, section->child[i]);
+                if (!section->child[i]->is_section && strcmp(section->child[i]->keyword, setting->name) == 0)
+                        store_setting_values(t, setting, to, section->child[i]);
 }
 
-static void store_default(const struct config_setting *w, const struct setting_target *to)
+static void store_default(const struct config_setting *setting, const struct setting_target *to)
 {
         char why[REASON_SIZE];
 
-        if (!w->default_value || !w->default_value[0] || w->default_value[0] == '<')
+        if (!setting->default_value || !setting->default_value[0] || setting->default_value[0] == '<')
                 return;
-        int error = w->type->parse(w, to, w->default_value, why, sizeof(why));
+        int error = setting->type->parse(setting, to, setting->default_value, why, sizeof(why));
         assert(!error); /* A failure means that a default in the schema is invalid. */
 }
 
 static const struct config_setting *find_setting(const char *section, const char *kind, const char *name)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
-        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));)
-                if (strcmp(w->name, name) == 0)
-                        return w;
+        for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));)
+                if (strcmp(setting->name, name) == 0)
+                        return setting;
         return NULL;
 }
 
@@ -106,7 +108,7 @@ static const char *format_section_label(const struct config_entry *e, char *text
 static const char *find_section_accepting_entry(const char *section, const struct config_entry *e)
 {
         const char *home = NULL;
-        const struct config_setting *w;
+        const struct config_setting *setting;
         size_t n = strlen(section);
 
         if (e->is_section && strcmp(section, "watch") == 0 && strcmp(e->keyword, "check") == 0)
@@ -116,9 +118,10 @@ static const char *find_section_accepting_entry(const char *section, const struc
                                        strcmp(e->keyword, "check") == 0
                                ? "group"
                                : NULL;
-        for (size_t i = 0; (w = schema_setting_at(i)); i++)
-                if (strcmp(w->name, e->keyword) == 0 && (!home || strncmp(w->section, section, n) == 0)) {
-                        home = w->section;
+        for (size_t i = 0; (setting = schema_setting_at(i)); i++)
+                if (strcmp(setting->name, e->keyword) == 0 &&
+                    (!home || strncmp(setting->section, section, n) == 0)) {
+                        home = setting->section;
                         if (strncmp(home, section, n) == 0)
                                 /* Best match: the same keyword with another type, such as "check http" for
                                  * "check tcp". */
@@ -134,11 +137,11 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
 {
         const char *known[2 * SECTION_SETTINGS_MAX];
         size_t settings = 0;
-        const struct config_setting *w;
+        const struct config_setting *setting;
         char what[128], advice[96] = "";
 
-        while (settings < SECTION_SETTINGS_MAX && (w = schema_next_setting(name, kind, &settings)))
-                known[settings - 1] = w->name;
+        while (settings < SECTION_SETTINGS_MAX && (setting = schema_next_setting(name, kind, &settings)))
+                known[settings - 1] = setting->name;
         size_t count = settings + schema_list_subsections(name, &known[settings]);
         if (text_index(e->keyword, known, count) >= 0) {
                 if (e->is_section)
@@ -185,24 +188,25 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
 {
         const char *inside[SECTION_SETTINGS_MAX];
         size_t sections = schema_list_subsections(name, inside);
-        const struct config_setting *w;
+        const struct config_setting *setting;
         char what[128];
 
-        for (size_t i = 0; (w = schema_next_setting(name, kind, &i));) {
-                const struct config_entry *e = config_entry_find(section, w->name);
+        for (size_t i = 0; (setting = schema_next_setting(name, kind, &i));) {
+                const struct config_entry *e = config_entry_find(section, setting->name);
                 if (e && e->is_section)
                         e = NULL; /* A setting that is written as a section is reported in the next loop. */
-                if (!e || !w->is_list)
-                        store_default(w, to);
-                if (e && w->repeatable)
-                        store_repeated_setting(t, w, to, section);
+                if (!e || !setting->is_list)
+                        store_default(setting, to);
+                if (e && setting->repeatable)
+                        store_repeated_setting(t, setting, to, section);
                 else if (e)
-                        store_setting_values(t, w, to, e);
-                else if (w->required && !t->incomplete &&
-                         !(w->replaced_by_socket && config_entry_find(section, "socket")) &&
-                         !(strcmp(w->name, "nodes") == 0 && config_selects_by_attributes(section)))
+                        store_setting_values(t, setting, to, e);
+                else if (setting->required && !t->incomplete &&
+                         !(setting->replaced_by_socket && config_entry_find(section, "socket")) &&
+                         !(strcmp(setting->name, "nodes") == 0 && config_selects_by_attributes(section)))
                         config_error(t, section->place, "%s: the required setting '%s' is missing (%s)",
-                                     format_section_label(section, what, sizeof(what)), w->name, w->help);
+                                     format_section_label(section, what, sizeof(what)), setting->name,
+                                     setting->help);
         }
         for (size_t i = 0; i < section->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *e = section->child[i];
@@ -210,14 +214,14 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
                         continue;
                 bool is_parameter = !e->is_section && section_takes_parameters(name) &&
                                     config_ocf_is_parameter_name(e->keyword);
-                w = find_setting(name, kind, e->keyword);
-                if (!is_parameter && (e->is_section || !w))
+                setting = find_setting(name, kind, e->keyword);
+                if (!is_parameter && (e->is_section || !setting))
                         config_report_unknown_entry(t, section, name, kind, e);
-                else if (config_entry_find(section, e->keyword) != e && !(w && w->repeatable))
+                else if (config_entry_find(section, e->keyword) != e && !(setting && setting->repeatable))
                         config_error(t, e->place,
                                      "%s is already set on line %d; remove one of the two settings",
                                      e->keyword, config_entry_find(section, e->keyword)->place.line);
-                else if (is_parameter && !w)
+                else if (is_parameter && !setting)
                         resource_type_of(to->object)->add_parameter(t, e, to->object);
         }
 }

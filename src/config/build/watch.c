@@ -48,30 +48,31 @@ static char *expand_placeholders(const char *text, const char *host, const char 
 
 static const struct config_setting *find_check_setting(const char *kind, const char *name)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
-        for (size_t i = 0; (w = schema_next_setting("check", kind, &i));)
-                if (strcmp(w->name, name) == 0)
-                        return w;
+        for (size_t i = 0; (setting = schema_next_setting("check", kind, &i));)
+                if (strcmp(setting->name, name) == 0)
+                        return setting;
         return NULL;
 }
 
-/* Returns true if the setting `w` is missing from the section `check` and must be set to the monitored
+/* Returns true if the setting `setting` is missing from the section `check` and must be set to the monitored
  * host.
  *
  * In a command check, that setting is the list `hosts`, which is appended to the command's arguments. The
  * list is not filled in if the command already contains %h. A command with `style = mon` gets the host even
  * then, because monitors for the program mon expect hosts as their last arguments. Writing `hosts = {}`
  * always prevents the host from being appended. */
-static bool defaults_to_host(const struct config_entry *check, const struct config_setting *w)
+static bool defaults_to_host(const struct config_entry *check, const struct config_setting *setting)
 {
         const struct config_entry *command = config_entry_find(check, "command"),
                                   *style = config_entry_find(check, "style");
 
-        if (!w->defaults_to_host || config_entry_find(check, w->name) ||
-            (w->replaced_by_socket && config_entry_find(check, "socket")))
+        if (!setting->defaults_to_host || config_entry_find(check, setting->name) ||
+            (setting->replaced_by_socket && config_entry_find(check, "socket")))
                 return false;
-        if (!w->is_list || (style && style->value_count == 1 && strcmp(style->value[0].text, "mon") == 0))
+        if (!setting->is_list ||
+            (style && style->value_count == 1 && strcmp(style->value[0].text, "mon") == 0))
                 return true;
         for (size_t i = 0; command && i < command->value_count; i++)
                 if (strstr(command->value[i].text, HOST_PLACEHOLDER))
@@ -92,7 +93,7 @@ struct config_entry *config_clone_check_for_host(const struct config_entry *chec
                                                  const char *port)
 {
         struct config_entry *copy = config_entry_new(check->keyword, check->title, check->place);
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
         copy->is_section = true;
         for (size_t i = 0; i < check->child_count; i++) {
@@ -110,10 +111,10 @@ struct config_entry *config_clone_check_for_host(const struct config_entry *chec
                 }
                 config_entry_add_child(copy, to);
         }
-        for (size_t i = 0; (w = schema_next_setting("check", check->title, &i));) {
-                if (!defaults_to_host(check, w))
+        for (size_t i = 0; (setting = schema_next_setting("check", check->title, &i));) {
+                if (!defaults_to_host(check, setting))
                         continue;
-                struct config_entry *to = config_entry_new(w->name, NULL, check->place);
+                struct config_entry *to = config_entry_new(setting->name, NULL, check->place);
                 config_entry_add_value(to, host, check->place.line);
                 config_entry_add_child(copy, to);
         }
@@ -158,13 +159,13 @@ char *config_format_check_template(const struct config_entry *check, const struc
 
 bool config_check_is_per_host(const struct config_entry *check)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
         for (size_t i = 0; i < check->child_count; i++)
                 if (has_placeholder(check->child[i]))
                         return true;
-        for (size_t i = 0; (w = schema_next_setting("check", check->title, &i));)
-                if (defaults_to_host(check, w))
+        for (size_t i = 0; (setting = schema_next_setting("check", check->title, &i));)
+                if (defaults_to_host(check, setting))
                         return true;
         return false;
 }

@@ -10,19 +10,20 @@
 #include <string.h>
 
 /* Prints one changed setting. Secrets are masked, because the line is shown on terminals and logged. */
-static void print_setting_change(const struct config_setting *w, const char *old, const char *fresh,
+static void print_setting_change(const struct config_setting *setting, const char *old, const char *fresh,
                                  const char *who, FILE *to)
 {
         /* Some settings print an empty string when they have their default value. Show the default in that
          * case. */
-        const char *normal = w->default_value && w->default_value[0] != '<' ? w->default_value : "";
-        char *x = secret_mask_setting(w, old[0] ? old : normal),
-             *y = secret_mask_setting(w, fresh[0] ? fresh : normal);
+        const char *normal =
+                setting->default_value && setting->default_value[0] != '<' ? setting->default_value : "";
+        char *x = secret_mask_setting(setting, old[0] ? old : normal),
+             *y = secret_mask_setting(setting, fresh[0] ? fresh : normal);
 
         if (strcmp(x, y) == 0)
-                fprintf(to, "%s: %s: changed\n", who, w->name);
+                fprintf(to, "%s: %s: changed\n", who, setting->name);
         else
-                fprintf(to, "%s: %s %s -> %s\n", who, w->name, x, y);
+                fprintf(to, "%s: %s %s -> %s\n", who, setting->name, x, y);
         free(x);
         free(y);
 }
@@ -32,15 +33,15 @@ static void print_setting_change(const struct config_setting *w, const char *old
 static int diff_settings(const char *section, const char *kind, const struct setting_target *a,
                          const struct setting_target *b, const char *who, FILE *to)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
         int count = 0;
 
-        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));) {
-                char *x = config_format_setting(w, a), *y = config_format_setting(w, b);
+        for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));) {
+                char *x = config_format_setting(setting, a), *y = config_format_setting(setting, b);
                 if (x && y && strcmp(x, y) != 0) {
                         count++;
                         if (to)
-                                print_setting_change(w, x, y, who, to);
+                                print_setting_change(setting, x, y, who, to);
                 }
                 free(x);
                 free(y);
@@ -156,16 +157,17 @@ static int diff_checks(const struct check_list *a, const struct check_list *b, c
                         count++;
                 }
         for (size_t i = 0; i < b->count; i++) {
-                const struct config_check *k = &b->check[i], *old = find_check(a, k);
+                const struct config_check *check = &b->check[i], *old = find_check(a, check);
                 if (!old) {
                         if (to)
-                                fprintf(to, "%s: check %s added\n", owner, k->name);
+                                fprintf(to, "%s: check %s added\n", owner, check->name);
                         count++;
                         continue;
                 }
-                struct setting_target x = make_setting_target(old, NULL), y = make_setting_target(k, NULL);
-                snprintf(who, sizeof(who), "%s, check %s", owner, k->name);
-                count += diff_settings("check", config_check_type_name(k->type), &x, &y, who, to);
+                struct setting_target x = make_setting_target(old, NULL),
+                                      y = make_setting_target(check, NULL);
+                snprintf(who, sizeof(who), "%s, check %s", owner, check->name);
+                count += diff_settings("check", config_check_type_name(check->type), &x, &y, who, to);
         }
         return count;
 }
@@ -430,14 +432,16 @@ static bool has_same_links(const struct config *a, const struct config_node *x, 
 {
         static const char *const means[] = {"address", "local-address", "multicast", "broadcast", "serial"};
         struct setting_target from = make_setting_target(x, a), with = make_setting_target(y, b);
-        const struct config_setting *w;
+        const struct config_setting *setting;
         bool same = true;
 
-        for (size_t i = 0; (w = schema_setting_at(i)); i++)
+        for (size_t i = 0; (setting = schema_setting_at(i)); i++)
                 for (size_t k = 0; k < sizeof(means) / sizeof(means[0]); k++) {
-                        if (!schema_setting_applies_to(w, "node", NULL) || strcmp(w->name, means[k]) != 0)
+                        if (!schema_setting_applies_to(setting, "node", NULL) ||
+                            strcmp(setting->name, means[k]) != 0)
                                 continue;
-                        char *old = config_format_setting(w, &from), *fresh = config_format_setting(w, &with);
+                        char *old = config_format_setting(setting, &from),
+                             *fresh = config_format_setting(setting, &with);
                         same = same && strcmp(old, fresh) == 0;
                         free(old);
                         free(fresh);

@@ -20,14 +20,14 @@ static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
 
 /* Returns true if the value is the setting's default. The default for an alert's `on` setting is the list of
  * events in ALERT_DEFAULT_EVENTS. */
-static bool is_default_value(const struct config_setting *w, const char *value, size_t n)
+static bool is_default_value(const struct config_setting *setting, const char *value, size_t n)
 {
-        if (w->choices != schema_alert_events)
-                return strlen(w->default_value) == n && memcmp(w->default_value, value, n) == 0;
+        if (setting->choices != schema_alert_events)
+                return strlen(setting->default_value) == n && memcmp(setting->default_value, value, n) == 0;
         for (size_t i = 0; ALERT_DEFAULT_EVENTS & 1U << i; i++) {
-                size_t length = strlen(w->choices[i]);
+                size_t length = strlen(setting->choices[i]);
                 value += i ? 2 : 1; /* Skip "{" or ", ". */
-                if (strncmp(value, w->choices[i], length) != 0)
+                if (strncmp(value, setting->choices[i], length) != 0)
                         return false;
                 value += length;
         }
@@ -40,14 +40,15 @@ static bool is_default_value(const struct config_setting *w, const char *value, 
 static void hash_line(void *user, const struct config_line *line)
 {
         uint64_t *hash = user;
-        const struct config_setting *w = line->setting;
-        size_t before = w ? (size_t)(line->value - line->text) : 0;
+        const struct config_setting *setting = line->setting;
+        size_t before = setting ? (size_t)(line->value - line->text) : 0;
 
-        if (!w || !w->original_default || !is_default_value(w, line->value, line->length - before)) {
+        if (!setting || !setting->original_default ||
+            !is_default_value(setting, line->value, line->length - before)) {
                 *hash = fnv64(*hash, line->text, line->length);
-        } else if (w->original_default[0]) {
+        } else if (setting->original_default[0]) {
                 *hash = fnv64(*hash, line->text, before);
-                *hash = fnv64(*hash, w->original_default, strlen(w->original_default));
+                *hash = fnv64(*hash, setting->original_default, strlen(setting->original_default));
         } else {
                 return;
         }

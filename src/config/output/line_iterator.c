@@ -28,11 +28,11 @@ static void push_section(struct section_stack *s, const char *line)
 
 static const struct config_setting *find_setting(const struct section_stack *s, const char *name, size_t n)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
-        for (size_t i = 0; (w = schema_next_setting(s->name[s->depth], s->type[s->depth], &i));)
-                if (strncmp(w->name, name, n) == 0 && w->name[n] == '\0')
-                        return w;
+        for (size_t i = 0; (setting = schema_next_setting(s->name[s->depth], s->type[s->depth], &i));)
+                if (strncmp(setting->name, name, n) == 0 && setting->name[n] == '\0')
+                        return setting;
         return NULL;
 }
 

@@ -12,12 +12,12 @@
 void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
                            const char *indent, FILE *to)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
-        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));) {
-                char *text = config_format_setting(w, from);
+        for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));) {
+                char *text = config_format_setting(setting, from);
                 if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
-                        fprintf(to, "%s%s = %s\n", indent, w->name, text);
+                        fprintf(to, "%s%s = %s\n", indent, setting->name, text);
                 free(text);
         }
 }

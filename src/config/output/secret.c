@@ -214,26 +214,27 @@ char *secret_mask_stray_token(const char *setting, const char *word)
         return masked_copy(secret_is_sensitive_name(setting) ? mask_whole_text : mask_arguments, word);
 }
 
-static mask_fn *select_mask_function(const struct config_setting *w)
+static mask_fn *select_mask_function(const struct config_setting *setting)
 {
         static const char *const secrets[] = {"password", "secret", "send", "body"};
 
         for (size_t i = 0; i < ARRAY_SIZE(secrets); i++)
-                if (strcmp(w->name, secrets[i]) == 0)
+                if (strcmp(setting->name, secrets[i]) == 0)
                         return mask_whole_text;
-        if (strcmp(w->name, "header") == 0 || w->type == &value_type_environment)
+        if (strcmp(setting->name, "header") == 0 || setting->type == &value_type_environment)
                 return mask_pair_value;
-        if (strcmp(w->name, "options") == 0)
+        if (strcmp(setting->name, "options") == 0)
                 return mask_options;
-        if (strcmp(w->section, "alert webhook") == 0 && strcmp(w->name, "url") == 0)
+        if (strcmp(setting->section, "alert webhook") == 0 && strcmp(setting->name, "url") == 0)
                 return mask_url_path; /* With many services, the URL's path is the credential. */
-        if (w->type == &value_type_allocated_url || w->type == &value_type_url ||
-            w->type == &value_type_endpoints || w->type == &value_type_mail_server)
+        if (setting->type == &value_type_allocated_url || setting->type == &value_type_url ||
+            setting->type == &value_type_endpoints || setting->type == &value_type_mail_server)
                 return mask_url_credentials;
-        if (w->type == &value_type_sip_uri)
+        if (setting->type == &value_type_sip_uri)
                 return mask_sip_password;
-        return w->type == &value_type_command || w->type == &value_type_mirror_command ? mask_arguments
-                                                                                       : NULL;
+        return setting->type == &value_type_command || setting->type == &value_type_mirror_command
+                       ? mask_arguments
+                       : NULL;
 }
 
 /* Copies one value in the format of config_print_quoted() to `raw`, without quotes and escapes. Returns the
@@ -251,9 +252,9 @@ static const char *unquote_value(const char *text, char *raw)
         return text + (quoted && *text == '"');
 }
 
-char *secret_mask_raw_value(const struct config_setting *w, const char *value)
+char *secret_mask_raw_value(const struct config_setting *setting, const char *value)
 {
-        mask_fn *hide = select_mask_function(w);
+        mask_fn *hide = select_mask_function(setting);
 
         bool is_url = hide == mask_url_credentials || (hide == mask_url_path && !strstr(value, "://"));
         if (!hide || (hide == mask_pair_value && !strpbrk(value, "=:")) || (is_url && !strpbrk(value, "@?")))
@@ -261,9 +262,9 @@ char *secret_mask_raw_value(const struct config_setting *w, const char *value)
         return masked_copy(hide, value);
 }
 
-char *secret_mask_setting(const struct config_setting *w, const char *text)
+char *secret_mask_setting(const struct config_setting *setting, const char *text)
 {
-        mask_fn *hide = select_mask_function(w);
+        mask_fn *hide = select_mask_function(setting);
         char *result = NULL, *raw;
         size_t size;
 
@@ -274,7 +275,7 @@ char *secret_mask_setting(const struct config_setting *w, const char *text)
                 abort();
         raw = config_xcalloc(strlen(text) + 1, 1);
         while (*text) {
-                if (w->is_list && strchr("{}, ", *text)) {
+                if (setting->is_list && strchr("{}, ", *text)) {
                         fputc(*text++, to);
                         continue;
                 }

@@ -6,11 +6,11 @@
 #include "config/schema/schema.h"
 #include "config/value/url.h"
 
-/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as config_format_setting()
+/* Returns a copy of `text` with its secrets masked. `text` is the value of `setting` as config_format_setting()
  * formats it. The caller frees the result. */
-char *secret_mask_setting(const struct config_setting *w, const char *text);
+char *secret_mask_setting(const struct config_setting *setting, const char *text);
 /* Like secret_mask_setting(), but for a single raw value from the file, which may be invalid. */
-char *secret_mask_raw_value(const struct config_setting *w, const char *value);
+char *secret_mask_raw_value(const struct config_setting *setting, const char *value);
 /* Returns true if the name of a parameter suggests that its value is a secret. */
 bool secret_is_sensitive_name(const char *name);
 /* Returns the value of an OCF agent's parameter with its secrets masked, including those within a list of

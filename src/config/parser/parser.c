@@ -46,22 +46,22 @@ struct config_parser {
         int setting_line;
 };
 
-static void report_syntax_error(struct config_parser *r, int line, const char *format, ...)
+static void report_syntax_error(struct config_parser *parser, int line, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
 /* Records a syntax error and stops parsing, because the rest of the file cannot be interpreted reliably. */
-static void report_syntax_error(struct config_parser *r, int line, const char *format, ...)
+static void report_syntax_error(struct config_parser *parser, int line, const char *format, ...)
 {
         char text[512];
         va_list args;
 
-        if (r->failed)
+        if (parser->failed)
                 return;
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        config_error(r->tree, (struct config_location){r->file, line}, "%s", text);
-        r->failed = r->tree->incomplete = true;
+        config_error(parser->tree, (struct config_location){parser->file, line}, "%s", text);
+        parser->failed = parser->tree->incomplete = true;
 }
 
 /* Tokens. */
@@ -71,57 +71,57 @@ static char unescape_char(char c)
         return c == 'n' ? '\n' : c == 't' ? '\t' : c;
 }
 
-static void read_quoted_string(struct config_parser *r)
+static void read_quoted_string(struct config_parser *parser)
 {
-        char quote = *r->at++, *to = r->token_text;
+        char quote = *parser->at++, *to = parser->token_text;
 
-        for (; *r->at != quote; r->at++) {
-                if (*r->at != '\\') {
-                        *to++ = *r->at;
+        for (; *parser->at != quote; parser->at++) {
+                if (*parser->at != '\\') {
+                        *to++ = *parser->at;
                 } else if (quote == '\'') { /* Only \' and \\ are escapes; any other backslash is kept. */
-                        if (!strchr("'\\", *++r->at))
+                        if (!strchr("'\\", *++parser->at))
                                 *to++ = '\\';
-                        *to++ = *r->at;
+                        *to++ = *parser->at;
                 } else {
-                        r->at += 1 + (r->at[1] == '\r');
-                        if (*r->at == '\n')
-                                r->line++; /* A line continuation. */
+                        parser->at += 1 + (parser->at[1] == '\r');
+                        if (*parser->at == '\n')
+                                parser->line++; /* A line continuation. */
                         else
-                                *to++ = unescape_char(*r->at);
+                                *to++ = unescape_char(*parser->at);
                 }
         }
         *to = '\0';
-        r->at++;
+        parser->at++;
 }
 
-static void next_token(struct config_parser *r)
+static void next_token(struct config_parser *parser)
 {
-        for (; *r->at && strchr(" \t\r\n", *r->at); r->at++)
-                r->line += *r->at == '\n';
-        r->token_line = r->line;
-        if (*r->at == '\0') {
-                r->token = TOKEN_END;
-                r->token_text[0] = '\0';
-        } else if (*r->at == '"' || *r->at == '\'') {
-                r->token = TOKEN_WORD;
-                read_quoted_string(r);
-        } else if (*r->at == '+') { /* config_scan_text() allows '+' only in "+=". */
-                r->token = TOKEN_APPEND;
-                strcpy(r->token_text, "+=");
-                r->at += 2;
+        for (; *parser->at && strchr(" \t\r\n", *parser->at); parser->at++)
+                parser->line += *parser->at == '\n';
+        parser->token_line = parser->line;
+        if (*parser->at == '\0') {
+                parser->token = TOKEN_END;
+                parser->token_text[0] = '\0';
+        } else if (*parser->at == '"' || *parser->at == '\'') {
+                parser->token = TOKEN_WORD;
+                read_quoted_string(parser);
+        } else if (*parser->at == '+') { /* config_scan_text() allows '+' only in "+=". */
+                parser->token = TOKEN_APPEND;
+                strcpy(parser->token_text, "+=");
+                parser->at += 2;
         } else {
-                size_t n = strcspn(r->at, " \t\r\n\"'+" PUNCTUATION);
-                r->token = n ? TOKEN_WORD : TOKEN_PUNCTUATION;
+                size_t n = strcspn(parser->at, " \t\r\n\"'+" PUNCTUATION);
+                parser->token = n ? TOKEN_WORD : TOKEN_PUNCTUATION;
                 n = n ? n : 1;
-                memcpy(r->token_text, r->at, n);
-                r->token_text[n] = '\0';
-                r->at += n;
+                memcpy(parser->token_text, parser->at, n);
+                parser->token_text[n] = '\0';
+                parser->at += n;
         }
 }
 
-static bool is_punctuation(const struct config_parser *r, char sign)
+static bool is_punctuation(const struct config_parser *parser, char sign)
 {
-        return r->token == TOKEN_PUNCTUATION && r->token_text[0] == sign;
+        return parser->token == TOKEN_PUNCTUATION && parser->token_text[0] == sign;
 }
 
 /* Syntax errors. */
@@ -129,33 +129,35 @@ static bool is_punctuation(const struct config_parser *r, char sign)
 /* Returns a copy of `word`, with secrets masked, for quoting in an error message. If the word is on the same
  * line as the most recent setting, it may be the unquoted rest of that setting's value. The caller frees the
  * result. */
-static char *mask_token(const struct config_parser *r, const char *word, int line)
+static char *mask_token(const struct config_parser *parser, const char *word, int line)
 {
-        return secret_mask_stray_token(r->setting && line == r->setting_line ? r->setting : "", word);
+        return secret_mask_stray_token(parser->setting && line == parser->setting_line ? parser->setting : "",
+                                       word);
 }
 
-static void report_unexpected_token(struct config_parser *r)
+static void report_unexpected_token(struct config_parser *parser)
 {
-        char *word = r->token == TOKEN_WORD ? mask_token(r, r->token_text, r->token_line)
-                                            : config_xstrdup(r->token_text);
+        char *word = parser->token == TOKEN_WORD ? mask_token(parser, parser->token_text, parser->token_line)
+                                                 : config_xstrdup(parser->token_text);
 
-        if (r->token == TOKEN_END)
-                report_syntax_error(r, r->token_line, "unexpected end of file in the middle of a setting");
-        else if (is_punctuation(r, ','))
-                report_syntax_error(r, r->token_line,
+        if (parser->token == TOKEN_END)
+                report_syntax_error(parser, parser->token_line,
+                                    "unexpected end of file in the middle of a setting");
+        else if (is_punctuation(parser, ','))
+                report_syntax_error(parser, parser->token_line,
                                     "unexpected ','; enclose a list of values in braces, as in {a, b}");
-        else if (is_punctuation(r, '=') || r->token == TOKEN_APPEND)
+        else if (is_punctuation(parser, '=') || parser->token == TOKEN_APPEND)
                 report_syntax_error(
-                        r, r->token_line,
+                        parser, parser->token_line,
                         "unexpected '%s'; add the missing value before this character, or put the whole value "
                         "in quotes if the character is part of the value",
                         word);
-        else if (is_punctuation(r, '{') || is_punctuation(r, '}'))
-                report_syntax_error(r, r->token_line,
+        else if (is_punctuation(parser, '{') || is_punctuation(parser, '}'))
+                report_syntax_error(parser, parser->token_line,
                                     "unexpected '%s'; a value is missing before this character", word);
         else
                 report_syntax_error(
-                        r, r->token_line,
+                        parser, parser->token_line,
                         "unexpected '%.200s'; separate list items with commas, and quote a value that contains "
                         "spaces",
                         word);
@@ -193,31 +195,33 @@ static bool is_setting_with_colon(const char *section, const char *word)
 /* Reports a keyword that is followed by neither "=" nor "[TITLE] {". The advice depends on the keyword.
  * `section` is the enclosing section's name in the settings table, or NULL for a file that does not use that
  * table, such as a witness configuration. */
-static void report_incomplete_entry(struct config_parser *r, const char *section, const char *word, int line,
-                                    bool has_title)
+static void report_incomplete_entry(struct config_parser *parser, const char *section, const char *word,
+                                    int line, bool has_title)
 {
-        char *shown = mask_token(r, word, line);
+        char *shown = mask_token(parser, word, line);
 
         if (strcmp(word, "include") == 0)
                 report_syntax_error(
-                        r, line, "include is allowed only outside sections, in the form include(\"FILE\")");
+                        parser, line,
+                        "include is allowed only outside sections, in the form include(\"FILE\")");
         else if (section && has_setting(section, word))
-                report_syntax_error(r, line, "%s is a setting and requires '='; write %s = VALUE", word,
+                report_syntax_error(parser, line, "%s is a setting and requires '='; write %s = VALUE", word,
                                     word);
         else if (section && has_section(section, word) && !has_title && schema_section_has_title(word))
-                report_syntax_error(r, line, "the %s section requires a name or type; write %s NAME { ... }",
-                                    word, word);
+                report_syntax_error(parser, line,
+                                    "the %s section requires a name or type; write %s NAME { ... }", word,
+                                    word);
         else if (section && has_section(section, word))
                 report_syntax_error(
-                        r, r->token_line,
+                        parser, parser->token_line,
                         "the %s section has no opening '{' on or before this line; write %s%s { ... }", word,
                         word, schema_section_has_title(word) ? " NAME" : "");
         else if (section && is_setting_with_colon(section, word))
-                report_syntax_error(r, line, "settings use '=' instead of ':'; write %.*s = VALUE",
+                report_syntax_error(parser, line, "settings use '=' instead of ':'; write %.*s = VALUE",
                                     (int)strlen(word) - 1, word);
         else
                 report_syntax_error(
-                        r, line,
+                        parser, line,
                         "syntax error at '%.200s'; write a setting as NAME = VALUE, and quote a value that "
                         "contains spaces",
                         shown);
@@ -226,105 +230,107 @@ static void report_incomplete_entry(struct config_parser *r, const char *section
 
 /* The grammar. */
 
-static struct config_entry *add_entry(struct config_parser *r, struct config_entry *parent, const char *word,
-                                      const char *title, int line)
+static struct config_entry *add_entry(struct config_parser *parser, struct config_entry *parent,
+                                      const char *word, const char *title, int line)
 {
-        struct config_entry *e = config_entry_new(word, title, (struct config_location){r->file, line});
+        struct config_entry *e = config_entry_new(word, title, (struct config_location){parser->file, line});
 
         config_entry_add_child(parent, e);
         return e;
 }
 
-static void add_value(struct config_parser *r, struct config_entry *e)
+static void add_value(struct config_parser *parser, struct config_entry *e)
 {
-        if (++r->value_count > VALUES_MAX)
-                report_syntax_error(r, r->token_line, "too many values; the maximum is %d per file",
+        if (++parser->value_count > VALUES_MAX)
+                report_syntax_error(parser, parser->token_line, "too many values; the maximum is %d per file",
                                     VALUES_MAX);
         else
-                config_entry_add_value(e, r->token_text, r->token_line);
+                config_entry_add_value(e, parser->token_text, parser->token_line);
 }
 
-static void parse_list(struct config_parser *r, struct config_entry *e)
+static void parse_list(struct config_parser *parser, struct config_entry *e)
 {
-        for (next_token(r); !is_punctuation(r, '}') && !r->failed; next_token(r)) {
-                if (r->token != TOKEN_WORD) {
-                        report_unexpected_token(r);
+        for (next_token(parser); !is_punctuation(parser, '}') && !parser->failed; next_token(parser)) {
+                if (parser->token != TOKEN_WORD) {
+                        report_unexpected_token(parser);
                         return;
                 }
-                add_value(r, e);
-                next_token(r);
-                if (is_punctuation(r, '}'))
+                add_value(parser, e);
+                next_token(parser);
+                if (is_punctuation(parser, '}'))
                         return;
-                if (!is_punctuation(r, ','))
-                        report_unexpected_token(r);
+                if (!is_punctuation(parser, ','))
+                        report_unexpected_token(parser);
         }
 }
 
 /* Parses the value or list that follows '=' or '+='. With '+=', the values are appended to the immediately
  * preceding entry if that entry is the same setting. Otherwise a new entry is added. */
-static void parse_values(struct config_parser *r, struct config_entry *parent, const char *word, int line)
+static void parse_values(struct config_parser *parser, struct config_entry *parent, const char *word,
+                         int line)
 {
         struct config_entry *last = parent->child_count ? parent->child[parent->child_count - 1] : NULL;
-        bool goes_on =
-                r->token == TOKEN_APPEND && last && !last->is_section && strcmp(last->keyword, word) == 0;
+        bool goes_on = parser->token == TOKEN_APPEND && last && !last->is_section &&
+                       strcmp(last->keyword, word) == 0;
 
-        next_token(r);
-        if (r->token != TOKEN_WORD && !is_punctuation(r, '{')) {
-                report_unexpected_token(r);
+        next_token(parser);
+        if (parser->token != TOKEN_WORD && !is_punctuation(parser, '{')) {
+                report_unexpected_token(parser);
                 return;
         }
-        struct config_entry *e = goes_on ? last : add_entry(r, parent, word, NULL, line);
-        r->setting = e->keyword;
-        r->setting_line = r->token_line;
-        if (r->token == TOKEN_WORD)
-                add_value(r, e);
+        struct config_entry *e = goes_on ? last : add_entry(parser, parent, word, NULL, line);
+        parser->setting = e->keyword;
+        parser->setting_line = parser->token_line;
+        if (parser->token == TOKEN_WORD)
+                add_value(parser, e);
         else
-                parse_list(r, e);
+                parse_list(parser, e);
 }
 
 static void parse_include(struct config_tree *t, int file, int line, const char *path);
 
 /* Skips to the closing '}' of an unknown section, so that the section causes only one error. */
-static void skip_section(struct config_parser *r)
+static void skip_section(struct config_parser *parser)
 {
-        for (int depth = 1; depth > 0 && r->token != TOKEN_END;) {
-                next_token(r);
-                depth += is_punctuation(r, '{') - is_punctuation(r, '}');
+        for (int depth = 1; depth > 0 && parser->token != TOKEN_END;) {
+                next_token(parser);
+                depth += is_punctuation(parser, '{') - is_punctuation(parser, '}');
         }
 }
 
-static void parse_section(struct config_parser *r, struct config_entry *parent, const char *section);
+static void parse_section(struct config_parser *parser, struct config_entry *parent, const char *section);
 
 /* Parses one setting, section or include("FILE") directive. The current token is its keyword. */
-static void parse_entry(struct config_parser *r, struct config_entry *parent, const char *section)
+static void parse_entry(struct config_parser *parser, struct config_entry *parent, const char *section)
 {
-        char *word = config_xstrdup(r->token_text), *title = NULL;
+        char *word = config_xstrdup(parser->token_text), *title = NULL;
         bool is_include = strcmp(word, "include") == 0;
-        int line = r->token_line;
+        int line = parser->token_line;
 
-        next_token(r);
-        if (!is_include && (r->token == TOKEN_APPEND || is_punctuation(r, '='))) {
-                parse_values(r, parent, word, line);
-        } else if (is_include && parent == r->tree->root && is_punctuation(r, '(')) {
-                next_token(r); /* config_scan_text() has verified that a quoted file name and a ')' follow. */
-                parse_include(r->tree, r->file, line, r->token_text);
-                next_token(r);
+        next_token(parser);
+        if (!is_include && (parser->token == TOKEN_APPEND || is_punctuation(parser, '='))) {
+                parse_values(parser, parent, word, line);
+        } else if (is_include && parent == parser->tree->root && is_punctuation(parser, '(')) {
+                next_token(
+                        parser); /* config_scan_text() has verified that a quoted file name and a ')' follow. */
+                parse_include(parser->tree, parser->file, line, parser->token_text);
+                next_token(parser);
         } else {
-                if (r->token == TOKEN_WORD) {
-                        title = config_xstrdup(r->token_text);
-                        next_token(r);
+                if (parser->token == TOKEN_WORD) {
+                        title = config_xstrdup(parser->token_text);
+                        next_token(parser);
                 }
-                if (is_include || !is_punctuation(r, '{')) {
-                        report_incomplete_entry(r, section, word, line, title != NULL);
+                if (is_include || !is_punctuation(parser, '{')) {
+                        report_incomplete_entry(parser, section, word, line, title != NULL);
                 } else {
-                        struct config_entry *e = add_entry(r, parent, word, title, line);
+                        struct config_entry *e = add_entry(parser, parent, word, title, line);
                         e->is_section = true;
                         if (!section)
-                                parse_section(r, e, NULL);
+                                parse_section(parser, e, NULL);
                         else if (has_section(section, word))
-                                parse_section(r, e, schema_subsection_name(section, word));
+                                parse_section(parser, e, schema_subsection_name(section, word));
                         else
-                                skip_section(r);
+                                skip_section(parser);
                 }
         }
         free(word);
@@ -332,12 +338,12 @@ static void parse_entry(struct config_parser *r, struct config_entry *parent, co
 }
 
 /* Parses entries up to the closing '}', or at the top level up to the end of the file. */
-static void parse_section(struct config_parser *r, struct config_entry *parent, const char *section)
+static void parse_section(struct config_parser *parser, struct config_entry *parent, const char *section)
 {
-        for (next_token(r); r->token == TOKEN_WORD && !r->failed; next_token(r))
-                parse_entry(r, parent, section);
-        if (!r->failed && r->token != TOKEN_END && !is_punctuation(r, '}'))
-                report_unexpected_token(r);
+        for (next_token(parser); parser->token == TOKEN_WORD && !parser->failed; next_token(parser))
+                parse_entry(parser, parent, section);
+        if (!parser->failed && parser->token != TOKEN_END && !is_punctuation(parser, '}'))
+                report_unexpected_token(parser);
 }
 
 static void parse_file_text(struct config_tree *t, int file, const char *text)

@@ -14,40 +14,40 @@ const char *const provider_kind_names[] = {
         "aws-route", "openstack-floating", "script",        NULL};
 _Static_assert(ARRAY_SIZE(provider_kind_names) == PROVIDER_TYPE_COUNT + 1, "every provider has a name");
 
-static int parse_file_path(const struct config_setting *w, const struct setting_target *to, const char *text,
-                           char *why, size_t size)
+static int parse_file_path(const struct config_setting *setting, const struct setting_target *to,
+                           const char *text, char *why, size_t size)
 {
         if (text[0] == '/')
-                return value_type_string.parse(w, to, text, why, size);
+                return value_type_string.parse(setting, to, text, why, size);
         text_copy(why, size, "is not an absolute path; start it with '/'");
         return -EINVAL;
 }
 
-static void format_string(const struct config_setting *w, const struct setting_target *from,
+static void format_string(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        value_type_string.format(w, from, to);
+        value_type_string.format(setting, from, to);
 }
 
 const struct value_type value_type_provider_file = {"a path", parse_file_path, format_string};
 
-static int parse_region(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_region(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         if (text_is_valid_name(text))
-                return value_type_string.parse(w, to, text, why, size);
+                return value_type_string.parse(setting, to, text, why, size);
         text_copy(why, size, "is not a valid region; write, for example, eu-central-1 or RegionOne");
         return -EINVAL;
 }
 
 const struct value_type type_provider_region = {"a region", parse_region, format_string};
 
-static int parse_route_table(const struct config_setting *w, const struct setting_target *to,
+static int parse_route_table(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
         if (strncmp(text, "rtb-", 4) == 0 && text_is_valid_name(text + 4) && strlen(text) < PROVIDER_ID_SIZE)
-                return config_list_add_unique(SETTING_FIELD(char **, w, to), text, PROVIDER_TABLES_MAX, why,
-                                              size);
+                return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, PROVIDER_TABLES_MAX,
+                                              why, size);
         text_copy(why, size,
                   "is not the ID of an AWS route table; write, for example, rtb-0123456789abcdef0");
         return -EINVAL;

@@ -17,7 +17,7 @@ bool config_has_virtual_mac(const struct config_resource *r)
         return memcmp(config_as_address(r)->mac, zero_mac, MAC_SIZE) != 0;
 }
 
-static int parse_mac(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_mac(const struct config_setting *setting, const struct setting_target *to, const char *text,
                      char *why, size_t size)
 {
         uint8_t mac[MAC_SIZE];
@@ -36,14 +36,14 @@ static int parse_mac(const struct config_setting *w, const struct setting_target
                 text_format(why, size, "is not a unicast MAC address; use an address that starts with 02");
                 return -EINVAL;
         }
-        memcpy(SETTING_FIELD(uint8_t, w, to), mac, MAC_SIZE);
+        memcpy(SETTING_FIELD(uint8_t, setting, to), mac, MAC_SIZE);
         return 0;
 }
 
-static void format_mac(const struct config_setting *w, const struct setting_target *from,
+static void format_mac(const struct config_setting *setting, const struct setting_target *from,
                        struct value_strings *to)
 {
-        const uint8_t *m = SETTING_FIELD(uint8_t, w, from);
+        const uint8_t *m = SETTING_FIELD(uint8_t, setting, from);
 
         if (memcmp(m, zero_mac, MAC_SIZE) != 0)
                 value_strings_add(to, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5]);

@@ -19,16 +19,16 @@ static size_t string_list_size(char *const *list)
         return n;
 }
 
-static void free_list(const struct config_setting *w, const struct setting_target *of)
+static void free_list(const struct config_setting *setting, const struct setting_target *of)
 {
-        argv_free(*SETTING_FIELD(char **, w, of));
-        *SETTING_FIELD(char **, w, of) = NULL;
+        argv_free(*SETTING_FIELD(char **, setting, of));
+        *SETTING_FIELD(char **, setting, of) = NULL;
 }
 
-static int parse_exclude_pattern(const struct config_setting *w, const struct setting_target *to,
+static int parse_exclude_pattern(const struct config_setting *setting, const struct setting_target *to,
                                  const char *text, char *why, size_t size)
 {
-        char ***list = SETTING_FIELD(char **, w, to);
+        char ***list = SETTING_FIELD(char **, setting, to);
         const char *body = text + (text[0] == '!');
 
         if (!text_is_sanitized(text)) {
@@ -53,8 +53,8 @@ static int parse_exclude_pattern(const struct config_setting *w, const struct se
 const struct value_type value_type_excludes = {"a pattern", parse_exclude_pattern, config_list_format,
                                                free_list};
 
-static int parse_command(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_command(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
         if (!text_is_sanitized(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES_MAX) {
                 text_format(
@@ -63,92 +63,92 @@ static int parse_command(const struct config_setting *w, const struct setting_ta
                         MIRROR_COMMAND_BYTES_MAX - 1);
                 return -EINVAL;
         }
-        return value_type_command.parse(w, to, text, why, size);
+        return value_type_command.parse(setting, to, text, why, size);
 }
 
-static void format_command(const struct config_setting *w, const struct setting_target *from,
+static void format_command(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
-        value_type_command.format(w, from, to);
+        value_type_command.format(setting, from, to);
 }
 
 const struct value_type value_type_mirror_command = {"a command", parse_command, format_command, free_list};
 
 /* Returns true if the setting has its default value. Works only for settings that are stored in an eight-byte
  * field. */
-static bool has_default_value(const struct config_setting *w, const struct setting_target *from)
+static bool has_default_value(const struct config_setting *setting, const struct setting_target *from)
 {
-        struct config_setting at_start = *w;
+        struct config_setting at_start = *setting;
         int64_t normal = 0;
         char why[256];
 
         at_start.offset = 0;
-        return w->type->parse(&at_start, &(struct setting_target){.object = &normal}, w->default_value, why,
-                              sizeof(why)) == 0 &&
-               memcmp(&normal, SETTING_FIELD(char, w, from), sizeof(normal)) == 0;
+        return setting->type->parse(&at_start, &(struct setting_target){.object = &normal},
+                                    setting->default_value, why, sizeof(why)) == 0 &&
+               memcmp(&normal, SETTING_FIELD(char, setting, from), sizeof(normal)) == 0;
 }
 
-static int parse_span(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_span(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        return value_type_span.parse(w, to, text, why, size);
+        return value_type_span.parse(setting, to, text, why, size);
 }
 
-static void format_span(const struct config_setting *w, const struct setting_target *from,
+static void format_span(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        if (!has_default_value(w, from))
-                value_type_span.format(w, from, to);
+        if (!has_default_value(setting, from))
+                value_type_span.format(setting, from, to);
 }
 
 const struct value_type value_type_optional_span = {"a duration", parse_span, format_span};
 
-static int parse_interval(const struct config_setting *w, const struct setting_target *to, const char *text,
-                          char *why, size_t size)
+static int parse_interval(const struct config_setting *setting, const struct setting_target *to,
+                          const char *text, char *why, size_t size)
 {
         if (strcmp(text, "off") == 0) {
-                *SETTING_FIELD(span, w, to) = span_us(0);
+                *SETTING_FIELD(span, setting, to) = span_us(0);
                 return 0;
         }
-        int error = value_type_span.parse(w, to, text, why, size);
+        int error = value_type_span.parse(setting, to, text, why, size);
         if (error)
                 text_format(why + strlen(why), size - strlen(why), ", or off");
         return error;
 }
 
-static void format_interval(const struct config_setting *w, const struct setting_target *from,
+static void format_interval(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
-        if (SETTING_FIELD(span, w, from)->us == 0)
+        if (SETTING_FIELD(span, setting, from)->us == 0)
                 value_strings_add(to, "off");
         else
-                format_span(w, from, to);
+                format_span(setting, from, to);
 }
 
 const struct value_type value_type_optional_interval = {"a duration or off", parse_interval, format_interval};
 
-static int parse_bytes(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_bytes(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
-        return value_type_bytes.parse(w, to, text, why, size);
+        return value_type_bytes.parse(setting, to, text, why, size);
 }
 
-static void format_bytes(const struct config_setting *w, const struct setting_target *from,
+static void format_bytes(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
-        if (!has_default_value(w, from))
-                value_type_bytes.format(w, from, to);
+        if (!has_default_value(setting, from))
+                value_type_bytes.format(setting, from, to);
 }
 
 const struct value_type value_type_optional_bytes = {"a number of bytes", parse_bytes, format_bytes};
 
-const char *config_receiver_setting_name(const struct config_setting *w)
+const char *config_receiver_setting_name(const struct config_setting *setting)
 {
         size_t first = offsetof(struct config_resource, mirror.options);
 
-        if (w->offset < first || w->offset >= first + sizeof(struct config_mirror))
+        if (setting->offset < first || setting->offset >= first + sizeof(struct config_mirror))
                 return NULL;
         /* `owners` needs another name in a receiver's file, where that keyword already lists the addresses of
          * the nodes. */
-        return strcmp(w->name, "owners") == 0 ? "file-owners" : w->name;
+        return strcmp(setting->name, "owners") == 0 ? "file-owners" : setting->name;
 }

@@ -33,6 +33,6 @@ struct value_type;
 extern const struct value_type value_type_excludes, value_type_mirror_command, value_type_optional_interval,
         value_type_optional_span, value_type_optional_bytes;
 
-/* Returns the name that the mirror setting `w` has in the configuration file of a receiver, a server outside
+/* Returns the name that the mirror setting `setting` has in the configuration file of a receiver, a server outside
  * the cluster that gets a copy of the directory. Returns NULL if receivers do not have the setting. */
-const char *config_receiver_setting_name(const struct config_setting *w);
+const char *config_receiver_setting_name(const struct config_setting *setting);

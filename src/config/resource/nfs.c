@@ -14,8 +14,8 @@
 
 /* Accepts only paths that can be written in the NFS server's own configuration file, which cannot represent a
  * quote. */
-static int parse_export(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_export(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         if (text[0] != '/' || strstr(text, "/../") || strstr(text, "//") || strpbrk(text, "\"'\\") ||
             !text_is_sanitized(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/')) {
@@ -24,13 +24,14 @@ static int parse_export(const struct config_setting *w, const struct setting_tar
                          "quotes, backslashes or a trailing slash");
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
+                                      size);
 }
 
 const struct value_type value_type_exports = {"directories", parse_export, config_list_format};
 
-static int parse_client(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_client(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         struct ip ip;
         uint8_t bits;
@@ -40,7 +41,8 @@ static int parse_client(const struct config_setting *w, const struct setting_tar
                          "is not a valid IP address or network; write, for example, 10.0.0.7 or 10.0.0.0/24");
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
+                                      size);
 }
 
 const struct value_type value_type_clients = {"addresses and networks", parse_client, config_list_format};

@@ -35,8 +35,8 @@ static bool is_file_name(const char *text, size_t n)
         return n > 0;
 }
 
-static int parse_agent(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_agent(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         /* Pacemaker's tools write the prefix "ocf:". */
         const char *name = strncmp(text, "ocf:", 4) == 0 ? text + 4 : text;
@@ -53,18 +53,19 @@ static int parse_agent(const struct config_setting *w, const struct setting_targ
                          "is not a valid OCF agent name; write PROVIDER:TYPE, for example heartbeat:IPaddr2");
                 return -EINVAL;
         }
-        if (!text_copy(SETTING_FIELD(char, w, to), (size_t)w->max, name)) {
-                snprintf(why, size, "is too long; the maximum is %lld characters", (long long)w->max - 1);
+        if (!text_copy(SETTING_FIELD(char, setting, to), (size_t)setting->max, name)) {
+                snprintf(why, size, "is too long; the maximum is %lld characters",
+                         (long long)setting->max - 1);
                 return -EINVAL;
         }
         return 0;
 }
 
-static void format_agent(const struct config_setting *w, const struct setting_target *from,
+static void format_agent(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
-        if (SETTING_FIELD(char, w, from)[0])
-                value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
+        if (SETTING_FIELD(char, setting, from)[0])
+                value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
 }
 
 const struct value_type value_type_ocf_agent = {"an OCF agent name", parse_agent, format_agent};

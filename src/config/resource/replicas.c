@@ -53,7 +53,7 @@ static int set_flag_once(bool *flag, char *why, size_t size)
         return 0;
 }
 
-static int parse_asynchronous(const struct config_setting *w, const struct setting_target *to,
+static int parse_asynchronous(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
         struct config_replica *e = find_or_add_replica(to, text, why, size);
@@ -61,7 +61,7 @@ static int parse_asynchronous(const struct config_setting *w, const struct setti
         return e ? set_flag_once(&e->asynchronous, why, size) : -EINVAL;
 }
 
-static void format_asynchronous(const struct config_setting *w, const struct setting_target *from,
+static void format_asynchronous(const struct config_setting *setting, const struct setting_target *from,
                                 struct value_strings *to)
 {
         const struct config_resource *r = from->object;
@@ -73,7 +73,7 @@ static void format_asynchronous(const struct config_setting *w, const struct set
 
 const struct value_type value_type_asynchronous = {"nodes", parse_asynchronous, format_asynchronous};
 
-static int parse_never_promote(const struct config_setting *w, const struct setting_target *to,
+static int parse_never_promote(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
         struct config_replica *e = find_or_add_replica(to, text, why, size);
@@ -81,7 +81,7 @@ static int parse_never_promote(const struct config_setting *w, const struct sett
         return e ? set_flag_once(&e->never_promote, why, size) : -EINVAL;
 }
 
-static void format_never_promote(const struct config_setting *w, const struct setting_target *from,
+static void format_never_promote(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
         const struct config_resource *r = from->object;
@@ -93,8 +93,8 @@ static void format_never_promote(const struct config_setting *w, const struct se
 
 const struct value_type value_type_never_promote = {"nodes", parse_never_promote, format_never_promote};
 
-static int parse_delay(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_delay(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         const char *equals = strchr(text, '=');
         char name[2 * NAME_SIZE];
@@ -118,7 +118,7 @@ static int parse_delay(const struct config_setting *w, const struct setting_targ
         return 0;
 }
 
-static void format_delay(const struct config_setting *w, const struct setting_target *from,
+static void format_delay(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
         const struct config_setting duration = {.offset = offsetof(struct config_replica, delay)};

@@ -10,10 +10,10 @@
 
 const char *const config_bgp_daemons[] = {"no", "bird", "frr", NULL};
 
-static int parse_sessions(const struct config_setting *w, const struct setting_target *to, const char *text,
-                          char *why, size_t size)
+static int parse_sessions(const struct config_setting *setting, const struct setting_target *to,
+                          const char *text, char *why, size_t size)
 {
-        char *list = SETTING_FIELD(char, w, to);
+        char *list = SETTING_FIELD(char, setting, to);
         size_t used = strlen(list);
 
         if (!config_bgp_is_session_name(text)) {
@@ -35,10 +35,10 @@ static int parse_sessions(const struct config_setting *w, const struct setting_t
         return 0;
 }
 
-static void format_sessions(const struct config_setting *w, const struct setting_target *from,
+static void format_sessions(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
-        for (const char *name = SETTING_FIELD(char, w, from); *name; name += *name == ',') {
+        for (const char *name = SETTING_FIELD(char, setting, from); *name; name += *name == ',') {
                 int length = (int)strcspn(name, ",");
                 value_strings_add(to, "%.*s", length, name);
                 name += length;
@@ -49,20 +49,20 @@ const struct value_type type_bgp_sessions = {"session names", parse_sessions, fo
 
 /* Parses a setting that must name a BGP daemon. Its list of choices omits "no", so BGP_BIRD is added to the
  * index to get the enum value. */
-static int parse_daemon(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_daemon(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
-        int error = value_type_choice.parse(w, to, text, why, size);
+        int error = value_type_choice.parse(setting, to, text, why, size);
 
         if (!error)
-                *SETTING_FIELD(int, w, to) += BGP_BIRD;
+                *SETTING_FIELD(int, setting, to) += BGP_BIRD;
         return error;
 }
 
-static void format_daemon(const struct config_setting *w, const struct setting_target *from,
+static void format_daemon(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        value_strings_add(to, "%s", config_bgp_daemons[*SETTING_FIELD(int, w, from)]);
+        value_strings_add(to, "%s", config_bgp_daemons[*SETTING_FIELD(int, setting, from)]);
 }
 
 const struct value_type type_bgp_daemon = {"a keyword", parse_daemon, format_daemon};

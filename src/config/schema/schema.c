@@ -395,16 +395,16 @@ static bool cache_entry_matches(const struct section_cache_entry *r, const char 
 
 static void fill_cache_entry(struct section_cache_entry *r, const char *section, const char *kind)
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
         size_t n = 0;
 
         *r = (struct section_cache_entry){.valid = true};
         snprintf(r->section, sizeof(r->section), "%s", section);
         snprintf(r->type, sizeof(r->type), "%s", kind);
-        for (size_t i = 0; (w = schema_setting_at(i)); i++)
-                if (schema_setting_applies_to(w, section, kind[0] ? kind : NULL)) {
+        for (size_t i = 0; (setting = schema_setting_at(i)); i++)
+                if (schema_setting_applies_to(setting, section, kind[0] ? kind : NULL)) {
                         assert(n < SECTION_SETTINGS_MAX);
-                        r->row[n++] = w;
+                        r->row[n++] = setting;
                 }
 }
 
@@ -446,17 +446,17 @@ static bool belongs_to_section(const char *row, const char *section)
 
 size_t schema_list_settings(const char *section, const char *found[static SECTION_SETTINGS_MAX])
 {
-        const struct config_setting *w;
+        const struct config_setting *setting;
         size_t count = 0;
 
-        for (size_t i = 0; (w = schema_setting_at(i)); i++) {
+        for (size_t i = 0; (setting = schema_setting_at(i)); i++) {
                 bool known = false;
                 for (size_t k = 0; k < count; k++)
-                        known |= strcmp(found[k], w->name) == 0;
-                if (!belongs_to_section(w->section, section) || known)
+                        known |= strcmp(found[k], setting->name) == 0;
+                if (!belongs_to_section(setting->section, section) || known)
                         continue;
                 assert(count < SECTION_SETTINGS_MAX);
-                found[count++] = w->name;
+                found[count++] = setting->name;
         }
         return count;
 }

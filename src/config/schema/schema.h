@@ -39,14 +39,14 @@ struct value_strings {
 struct value_type {
         const char *name; /* Description for error messages, such as "a time". */
         /* Parses and stores one value. Returns 0, or -EINVAL with the reason and the remedy in `why`. */
-        int (*parse)(const struct config_setting *w, const struct setting_target *to, const char *text,
+        int (*parse)(const struct config_setting *setting, const struct setting_target *to, const char *text,
                      char *why, size_t size);
         /* Appends the stored values to `to`. NULL if the setting has no field of its own and only sets
          * others. */
-        void (*format)(const struct config_setting *w, const struct setting_target *from,
+        void (*format)(const struct config_setting *setting, const struct setting_target *from,
                        struct value_strings *to);
         /* Frees and clears the stored value. May be NULL if the value is stored in the struct itself. */
-        void (*destroy)(const struct config_setting *w, const struct setting_target *of);
+        void (*destroy)(const struct config_setting *setting, const struct setting_target *of);
 };
 
 struct config_setting {
@@ -119,7 +119,7 @@ const char *schema_subsection_name(const char *parent, const char *word);
 bool schema_section_has_title(const char *section);
 /* Returns true if the row applies to `section`, either to all of its types or to the type `kind`, which may
  * be NULL. */
-bool schema_setting_applies_to(const struct config_setting *w, const char *section, const char *kind);
+bool schema_setting_applies_to(const struct config_setting *setting, const char *section, const char *kind);
 /* Returns the closest entry of `known` if `text` is probably a misspelling of it, otherwise NULL. */
 const char *config_suggest_spelling(const char *text, const char *const *known, size_t count);
 
@@ -128,7 +128,7 @@ void value_strings_add(struct value_strings *t, const char *format, ...)
 void value_strings_free(struct value_strings *t);
 /* Returns the value in file syntax, such as "{a, b}" for a list, or NULL if there is none. The caller frees
  * the string. */
-char *config_format_setting(const struct config_setting *w, const struct setting_target *from);
+char *config_format_setting(const struct config_setting *setting, const struct setting_target *from);
 /* Writes `text`, in quotes if the scanner would not read it as a single token. */
 void config_print_quoted(const char *text, FILE *to);
 
@@ -137,7 +137,7 @@ void config_print_quoted(const char *text, FILE *to);
  * config_list_add_unique() also rejects a duplicate. */
 int config_list_add(char ***list, const char *text, size_t maximum, char *why, size_t size);
 int config_list_add_unique(char ***list, const char *text, size_t maximum, char *why, size_t size);
-void config_list_format(const struct config_setting *w, const struct setting_target *from,
+void config_list_format(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to);
 
 /* A pointer to the field of setting `w` in the target object. */

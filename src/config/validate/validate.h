@@ -17,13 +17,13 @@ void config_validate_links(struct config_tree *t, const struct config *c);
 /* Returns the reason why `ip` cannot be the address of a host that other hosts reach, or NULL if it can. */
 const char *config_host_address_error(const struct ip *ip);
 /* Validates a check of a group or a watch. This function and the next two are defined in check.c. */
-void config_validate_check(struct config_tree *t, const struct config_check *k);
-void config_reject_everywhere_check(struct config_tree *t, const struct config_check *k);
+void config_validate_check(struct config_tree *t, const struct config_check *check);
+void config_reject_everywhere_check(struct config_tree *t, const struct config_check *check);
 /* Validates a check of a node. */
-void config_validate_node_check(struct config_tree *t, const struct config_check *k);
+void config_validate_node_check(struct config_tree *t, const struct config_check *check);
 /* Validates a check of a director's pool. Earlier releases did not validate these checks, so errors are
  * reported only if config_is_strict() is true. */
-void config_validate_pool_check(struct config_tree *t, const struct config_check *k);
+void config_validate_pool_check(struct config_tree *t, const struct config_check *check);
 
 /* Validates that the nodes have enough capacity for the load and the virtual IPs that they may receive.
  * `s` must be the result of config_to_cluster_settings() for `c`. */

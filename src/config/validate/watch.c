@@ -34,54 +34,54 @@ struct cycle_search {
         } path[WATCHES_MAX * SERVICES_MAX];
 };
 
-static bool visit_service(struct cycle_search *w, struct config_tree *t, int watch, int service);
+static bool visit_service(struct cycle_search *search, struct config_tree *t, int watch, int service);
 
-static void report_cycle(const struct cycle_search *w, struct config_tree *t, int watch, int service)
+static void report_cycle(const struct cycle_search *search, struct config_tree *t, int watch, int service)
 {
-        const struct config *c = w->config;
+        const struct config *c = search->config;
         char text[400] = "";
         size_t n = 0, first = 0;
 
-        while (w->path[first].watch != watch || w->path[first].service != service)
+        while (search->path[first].watch != watch || search->path[first].service != service)
                 first++;
-        for (size_t i = first; i < w->depth && n < sizeof(text) - 80; i++)
+        for (size_t i = first; i < search->depth && n < sizeof(text) - 80; i++)
                 n += (size_t)snprintf(text + n, sizeof(text) - n, "%s:%s -> ",
-                                      c->watch[w->path[i].watch].name,
-                                      c->watch[w->path[i].watch].service[w->path[i].service].name);
+                                      c->watch[search->path[i].watch].name,
+                                      c->watch[search->path[i].watch].service[search->path[i].service].name);
         config_error(
                 t, c->watch[watch].service[service].place,
                 "circular dependency, which would suppress all alerts for these services: %s%s:%s; remove one of the 'depends' settings",
                 text, c->watch[watch].name, c->watch[watch].service[service].name);
 }
 
-static bool visit_dependencies(struct cycle_search *w, struct config_tree *t, char *const *depends)
+static bool visit_dependencies(struct cycle_search *search, struct config_tree *t, char *const *depends)
 {
         int watch, service, host;
 
         for (; depends && *depends; depends++)
-                if (config_find_watch_target(w->config, *depends, &watch, &service, &host) == 0 &&
-                    !visit_service(w, t, watch, service))
+                if (config_find_watch_target(search->config, *depends, &watch, &service, &host) == 0 &&
+                    !visit_service(search, t, watch, service))
                         return false;
         return true;
 }
 
-static bool visit_service(struct cycle_search *w, struct config_tree *t, int watch, int service)
+static bool visit_service(struct cycle_search *search, struct config_tree *t, int watch, int service)
 {
-        const struct config_watch *from = &w->config->watch[watch];
+        const struct config_watch *from = &search->config->watch[watch];
 
-        if (w->state[watch][service] == 2)
+        if (search->state[watch][service] == 2)
                 return true;
-        if (w->state[watch][service] == 1) {
-                report_cycle(w, t, watch, service);
+        if (search->state[watch][service] == 1) {
+                report_cycle(search, t, watch, service);
                 return false;
         }
-        w->state[watch][service] = 1;
-        w->path[w->depth].watch = watch;
-        w->path[w->depth++].service = service;
-        bool good = visit_dependencies(w, t, from->depends) &&
-                    visit_dependencies(w, t, from->service[service].depends);
-        w->depth--;
-        w->state[watch][service] = 2;
+        search->state[watch][service] = 1;
+        search->path[search->depth].watch = watch;
+        search->path[search->depth++].service = service;
+        bool good = visit_dependencies(search, t, from->depends) &&
+                    visit_dependencies(search, t, from->service[service].depends);
+        search->depth--;
+        search->state[watch][service] = 2;
         return good;
 }
 

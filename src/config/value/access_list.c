@@ -39,11 +39,11 @@ static int64_t lookup_gid(const char *name)
         return g ? (int64_t)g->gr_gid : -1;
 }
 
-static int parse_access_entry(const struct config_setting *w, const struct setting_target *to,
+static int parse_access_entry(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
-        size_t *count = (size_t *)((char *)to->object + w->count_offset);
-        struct config_access_entry *list = SETTING_FIELD(struct config_access_entry, w, to),
+        size_t *count = (size_t *)((char *)to->object + setting->count_offset);
+        struct config_access_entry *list = SETTING_FIELD(struct config_access_entry, setting, to),
                                    *p = &list[*count];
         const char *name = text + (text[0] == '@');
 
@@ -52,7 +52,7 @@ static int parse_access_entry(const struct config_setting *w, const struct setti
                 snprintf(why, size, "is not a valid user or group; write USER, @GROUP, UID or @GID");
                 return -EINVAL;
         }
-        if (strcmp(text, ACCESS_EVERYBODY) == 0 && strcmp(w->name, "operators") == 0) {
+        if (strcmp(text, ACCESS_EVERYBODY) == 0 && strcmp(setting->name, "operators") == 0) {
                 snprintf(
                         why, size,
                         "is not allowed, because it would let every user control the cluster; list specific users or groups");
@@ -77,13 +77,13 @@ static int parse_access_entry(const struct config_setting *w, const struct setti
         return 0;
 }
 
-static void format_access_list(const struct config_setting *w, const struct setting_target *from,
+static void format_access_list(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
+        size_t count = *(const size_t *)((const char *)from->object + setting->count_offset);
 
         for (size_t i = 0; i < count; i++)
-                value_strings_add(to, "%s", SETTING_FIELD(struct config_access_entry, w, from)[i].name);
+                value_strings_add(to, "%s", SETTING_FIELD(struct config_access_entry, setting, from)[i].name);
 }
 
 const struct value_type value_type_access_list = {"users and groups", parse_access_entry, format_access_list};
@@ -97,8 +97,8 @@ static bool is_same_network(const void *a, const void *b)
         return ip_equal(&x->ip, &y->ip) && x->bits == y->bits;
 }
 
-static int parse_networks(const struct config_setting *w, const struct setting_target *to, const char *text,
-                          char *why, size_t size)
+static int parse_networks(const struct config_setting *setting, const struct setting_target *to,
+                          const char *text, char *why, size_t size)
 {
         struct config_network n;
         char first[IP_TEXT_SIZE];
@@ -117,14 +117,14 @@ static int parse_networks(const struct config_setting *w, const struct setting_t
                         ip_format(&network, first), n.bits, n.bits);
                 return -EINVAL;
         }
-        return config_array_add_unique(w, to, &n, sizeof(n), is_same_network, why, size);
+        return config_array_add_unique(setting, to, &n, sizeof(n), is_same_network, why, size);
 }
 
-static void format_networks(const struct config_setting *w, const struct setting_target *from,
+static void format_networks(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
-        size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
-        const struct config_network *list = SETTING_FIELD(struct config_network, w, from);
+        size_t count = *(const size_t *)((const char *)from->object + setting->count_offset);
+        const struct config_network *list = SETTING_FIELD(struct config_network, setting, from);
         char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < count; i++)

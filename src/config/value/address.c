@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-static int parse_label(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_label(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         const char *colon = strchr(text, ':');
 
@@ -19,19 +19,19 @@ static int parse_label(const struct config_setting *w, const struct setting_targ
                          colon + 1);
                 return -EINVAL;
         }
-        return value_type_device.parse(w, to, text, why, size);
+        return value_type_device.parse(setting, to, text, why, size);
 }
 
-static void format_label(const struct config_setting *w, const struct setting_target *from,
+static void format_label(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
-        value_type_device.format(w, from, to);
+        value_type_device.format(setting, from, to);
 }
 
 const struct value_type value_type_label = {"a label", parse_label, format_label};
 
-static int parse_routes(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_routes(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         struct config_resource *r = to->object;
         struct route route;
@@ -49,30 +49,30 @@ static int parse_routes(const struct config_setting *w, const struct setting_tar
                                  "route a lower metric");
                         return -EINVAL;
                 }
-        if (r->address.route_count == (size_t)w->max) {
+        if (r->address.route_count == (size_t)setting->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->max);
+                         (long long)setting->max);
                 return -EINVAL;
         }
         r->address.route[r->address.route_count++] = route;
         return 0;
 }
 
-static void format_routes(const struct config_setting *w, const struct setting_target *from,
+static void format_routes(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
         const struct config_resource *r = from->object;
         char text[ROUTE_TEXT_SIZE];
 
-        (void)w;
+        (void)setting;
         for (size_t i = 0; i < r->address.route_count; i++)
                 value_strings_add(to, "%s", route_format(&r->address.route[i], text));
 }
 
 const struct value_type value_type_routes = {"routes", parse_routes, format_routes};
 
-static int parse_rules(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_rules(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         struct config_resource *r = to->object;
         struct route_rule rule;
@@ -86,22 +86,22 @@ static int parse_rules(const struct config_setting *w, const struct setting_targ
                                     route_rule_format(o, other));
                         return -EINVAL;
                 }
-        if (r->address.rule_count == (size_t)w->max) {
+        if (r->address.rule_count == (size_t)setting->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->max);
+                         (long long)setting->max);
                 return -EINVAL;
         }
         r->address.rule[r->address.rule_count++] = rule;
         return 0;
 }
 
-static void format_rules(const struct config_setting *w, const struct setting_target *from,
+static void format_rules(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
         const struct config_resource *r = from->object;
         char text[RULE_TEXT_SIZE];
 
-        (void)w;
+        (void)setting;
         for (size_t i = 0; i < r->address.rule_count; i++)
                 value_strings_add(to, "%s", route_rule_format(&r->address.rule[i], text));
 }
@@ -112,16 +112,16 @@ const struct value_type value_type_rules = {"policy rules", parse_rules, format_
 #define RESERVED_TABLE_FIRST 253
 #define RESERVED_TABLE_LAST  255
 
-static int parse_routing_table(const struct config_setting *w, const struct setting_target *to,
+static int parse_routing_table(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
-        if (value_type_int.parse(w, to, text, why, size) < 0) {
+        if (value_type_int.parse(setting, to, text, why, size) < 0) {
                 snprintf(why, size,
                          "is not a valid routing table number; use a number such as 100, because the names "
                          "in /etc/iproute2/rt_tables can differ between nodes");
                 return -EINVAL;
         }
-        int table = *SETTING_FIELD(int, w, to);
+        int table = *SETTING_FIELD(int, setting, to);
         if (table >= RESERVED_TABLE_FIRST && table <= RESERVED_TABLE_LAST) {
                 snprintf(why, size,
                          "is a reserved routing table; use another number, such as 100, or remove the "
@@ -131,21 +131,21 @@ static int parse_routing_table(const struct config_setting *w, const struct sett
         return 0;
 }
 
-static void format_routing_table(const struct config_setting *w, const struct setting_target *from,
+static void format_routing_table(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
-        if (*SETTING_FIELD(int, w, from) != 0)
-                value_type_int.format(w, from, to);
+        if (*SETTING_FIELD(int, setting, from) != 0)
+                value_type_int.format(setting, from, to);
 }
 
 const struct value_type value_type_routing_table = {"a routing table", parse_routing_table,
                                                     format_routing_table};
 
-static int parse_inverted_bool(const struct config_setting *w, const struct setting_target *to,
+static int parse_inverted_bool(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
-        bool *skip = SETTING_FIELD(bool, w, to);
-        int error = value_type_bool.parse(w, to, text, why, size);
+        bool *skip = SETTING_FIELD(bool, setting, to);
+        int error = value_type_bool.parse(setting, to, text, why, size);
 
         if (!error)
                 *skip = !*skip;
@@ -154,26 +154,26 @@ static int parse_inverted_bool(const struct config_setting *w, const struct sett
 
 /* The default is not printed, so that the canonical text of a file without the setting stays the same in all
  * releases. */
-static void format_inverted_bool(const struct config_setting *w, const struct setting_target *from,
+static void format_inverted_bool(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
-        if (*SETTING_FIELD(bool, w, from))
+        if (*SETTING_FIELD(bool, setting, from))
                 value_strings_add(to, "no");
 }
 
 const struct value_type value_type_inverted_bool = {"yes or no", parse_inverted_bool, format_inverted_bool};
 
-static int parse_repeat_count(const struct config_setting *w, const struct setting_target *to,
+static int parse_repeat_count(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
-        return value_type_int.parse(w, to, text, why, size);
+        return value_type_int.parse(setting, to, text, why, size);
 }
 
-static void format_repeat_count(const struct config_setting *w, const struct setting_target *from,
+static void format_repeat_count(const struct config_setting *setting, const struct setting_target *from,
                                 struct value_strings *to)
 {
-        if (*SETTING_FIELD(int, w, from) > 1)
-                value_type_int.format(w, from, to);
+        if (*SETTING_FIELD(int, setting, from) > 1)
+                value_type_int.format(setting, from, to);
 }
 
 const struct value_type value_type_repeat_count = {"a number", parse_repeat_count, format_repeat_count};

@@ -12,14 +12,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool schema_setting_applies_to(const struct config_setting *w, const char *section, const char *kind)
+bool schema_setting_applies_to(const struct config_setting *setting, const char *section, const char *kind)
 {
         size_t n = strlen(section);
 
-        if (strncmp(w->section, section, n) != 0)
+        if (strncmp(setting->section, section, n) != 0)
                 return false;
-        return w->section[n] == '\0' ||
-               (kind && w->section[n] == ' ' && strcmp(w->section + n + 1, kind) == 0);
+        return setting->section[n] == '\0' ||
+               (kind && setting->section[n] == ' ' && strcmp(setting->section + n + 1, kind) == 0);
 }
 
 void value_strings_add(struct value_strings *t, const char *format, ...)
@@ -68,16 +68,16 @@ void config_print_quoted(const char *text, FILE *to)
         fputc('"', to);
 }
 
-char *config_format_setting(const struct config_setting *w, const struct setting_target *from)
+char *config_format_setting(const struct config_setting *setting, const struct setting_target *from)
 {
         struct value_strings texts = {0};
         char *result = NULL;
         size_t size;
 
-        if (!w->type->format)
+        if (!setting->type->format)
                 return NULL;
-        w->type->format(w, from, &texts);
-        if (!w->is_list && texts.count == 1 &&
+        setting->type->format(setting, from, &texts);
+        if (!setting->is_list && texts.count == 1 &&
             needs_no_quotes(texts.text[0])) { /* Fast path for nearly all values. */
                 result = texts.text[0];
                 texts.count = 0;
@@ -87,14 +87,14 @@ char *config_format_setting(const struct config_setting *w, const struct setting
         FILE *to = open_memstream(&result, &size);
         if (!to)
                 abort();
-        if (w->is_list)
+        if (setting->is_list)
                 fputc('{', to);
         for (size_t i = 0; i < texts.count; i++) {
                 if (i > 0)
                         fputs(", ", to);
                 config_print_quoted(texts.text[i], to);
         }
-        if (w->is_list)
+        if (setting->is_list)
                 fputc('}', to);
         fclose(to);
         value_strings_free(&texts);
@@ -128,7 +128,7 @@ static void span_to_string(int64_t us, char *text, size_t size)
         value_strings_free(&t);
 }
 
-static int parse_span(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_span(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         char minimum[SPAN_TEXT_SIZE], maximum[SPAN_TEXT_SIZE];
@@ -139,24 +139,24 @@ static int parse_span(const struct config_setting *w, const struct setting_targe
                          "is not a valid duration; write a number and a unit, such as 100ms, 10s or 5m");
                 return -EINVAL;
         }
-        span_to_string(w->min, minimum, sizeof(minimum));
-        span_to_string(w->max, maximum, sizeof(maximum));
-        if (s.us < w->min) {
+        span_to_string(setting->min, minimum, sizeof(minimum));
+        span_to_string(setting->max, maximum, sizeof(maximum));
+        if (s.us < setting->min) {
                 snprintf(why, size, "is too short; the valid range is %s to %s", minimum, maximum);
                 return -EINVAL;
         }
-        if (s.us > w->max) {
+        if (s.us > setting->max) {
                 snprintf(why, size, "is too long; the valid range is %s to %s", minimum, maximum);
                 return -EINVAL;
         }
-        *SETTING_FIELD(span, w, to) = s;
+        *SETTING_FIELD(span, setting, to) = s;
         return 0;
 }
 
-static void format_span(const struct config_setting *w, const struct setting_target *from,
+static void format_span(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        format_exact_span(*SETTING_FIELD(span, w, from), to);
+        format_exact_span(*SETTING_FIELD(span, setting, from), to);
 }
 
 const struct value_type value_type_span = {"a duration", parse_span, format_span};
@@ -173,29 +173,29 @@ static int parse_int_in_range(const char *text, int64_t minimum, int64_t maximum
         return 0;
 }
 
-static int parse_integer(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_integer(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
         int64_t v;
 
-        if (parse_int_in_range(text, w->min, w->max, &v) < 0) {
-                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->min,
-                         (long long)w->max);
+        if (parse_int_in_range(text, setting->min, setting->max, &v) < 0) {
+                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)setting->min,
+                         (long long)setting->max);
                 return -EINVAL;
         }
-        *SETTING_FIELD(int, w, to) = (int)v;
+        *SETTING_FIELD(int, setting, to) = (int)v;
         return 0;
 }
 
-static void format_integer(const struct config_setting *w, const struct setting_target *from,
+static void format_integer(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
-        value_strings_add(to, "%d", *SETTING_FIELD(int, w, from));
+        value_strings_add(to, "%d", *SETTING_FIELD(int, setting, from));
 }
 
 const struct value_type value_type_int = {"a number", parse_integer, format_integer};
 
-static int parse_port(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_port(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         int64_t v;
@@ -204,71 +204,71 @@ static int parse_port(const struct config_setting *w, const struct setting_targe
                 snprintf(why, size, "is not a valid port; use a number from 1 to 65535");
                 return -EINVAL;
         }
-        *SETTING_FIELD(uint16_t, w, to) = (uint16_t)v;
+        *SETTING_FIELD(uint16_t, setting, to) = (uint16_t)v;
         return 0;
 }
 
-static void format_port(const struct config_setting *w, const struct setting_target *from,
+static void format_port(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        if (*SETTING_FIELD(uint16_t, w, from) != 0)
-                value_strings_add(to, "%u", *SETTING_FIELD(uint16_t, w, from));
+        if (*SETTING_FIELD(uint16_t, setting, from) != 0)
+                value_strings_add(to, "%u", *SETTING_FIELD(uint16_t, setting, from));
 }
 
 const struct value_type value_type_port = {"a port", parse_port, format_port};
 
-static int parse_bool(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_bool(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         if (strcmp(text, "yes") != 0 && strcmp(text, "no") != 0) {
                 snprintf(why, size, "is not valid; use yes or no");
                 return -EINVAL;
         }
-        *SETTING_FIELD(bool, w, to) = text[0] == 'y';
+        *SETTING_FIELD(bool, setting, to) = text[0] == 'y';
         return 0;
 }
 
-static void format_bool(const struct config_setting *w, const struct setting_target *from,
+static void format_bool(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        value_strings_add(to, "%s", *SETTING_FIELD(bool, w, from) ? "yes" : "no");
+        value_strings_add(to, "%s", *SETTING_FIELD(bool, setting, from) ? "yes" : "no");
 }
 
 const struct value_type value_type_bool = {"yes or no", parse_bool, format_bool};
 
 /* Returns the index of `text` among the choices, or -EINVAL with the list of choices in `why`. */
-static int find_choice(const struct config_setting *w, const char *text, char *why, size_t size)
+static int find_choice(const struct config_setting *setting, const char *text, char *why, size_t size)
 {
         size_t used;
 
-        for (int i = 0; w->choices[i]; i++)
-                if (strcmp(w->choices[i], text) == 0)
+        for (int i = 0; setting->choices[i]; i++)
+                if (strcmp(setting->choices[i], text) == 0)
                         return i;
         used = (size_t)snprintf(why, size, "is not valid; use ");
-        for (int i = 0; w->choices[i] && used < size; i++)
+        for (int i = 0; setting->choices[i] && used < size; i++)
                 used += (size_t)snprintf(why + used, size - used, "%s%s",
-                                         i == 0              ? ""
-                                         : w->choices[i + 1] ? ", "
-                                                             : " or ",
-                                         w->choices[i]);
+                                         i == 0                    ? ""
+                                         : setting->choices[i + 1] ? ", "
+                                                                   : " or ",
+                                         setting->choices[i]);
         return -EINVAL;
 }
 
-static int parse_choice(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_choice(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
-        int i = find_choice(w, text, why, size);
+        int i = find_choice(setting, text, why, size);
 
         if (i < 0)
                 return i;
-        *SETTING_FIELD(int, w, to) = i; /* The enums of config.h have the size of an int. */
+        *SETTING_FIELD(int, setting, to) = i; /* The enums of config.h have the size of an int. */
         return 0;
 }
 
-static void format_choice(const struct config_setting *w, const struct setting_target *from,
+static void format_choice(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        value_strings_add(to, "%s", w->choices[*SETTING_FIELD(int, w, from)]);
+        value_strings_add(to, "%s", setting->choices[*SETTING_FIELD(int, setting, from)]);
 }
 
 const struct value_type value_type_choice = {"a keyword", parse_choice, format_choice};
@@ -276,32 +276,32 @@ const struct value_type value_type_choice = {"a keyword", parse_choice, format_c
 /* Prints the keyword, unless it is the first choice, which is the default. This type is for settings that
  * were added after the first release. Omitting the default keeps the canonical text of a file without the
  * setting the same in all releases. */
-static void format_optional_choice(const struct config_setting *w, const struct setting_target *from,
+static void format_optional_choice(const struct config_setting *setting, const struct setting_target *from,
                                    struct value_strings *to)
 {
-        if (*SETTING_FIELD(int, w, from) != 0)
-                format_choice(w, from, to);
+        if (*SETTING_FIELD(int, setting, from) != 0)
+                format_choice(setting, from, to);
 }
 
 const struct value_type value_type_optional_choice = {"a keyword", parse_choice, format_optional_choice};
 
 /* Prints the number, unless it is the default 0. A file without the setting then prints the same, and has the
  * same digest, as in releases that lack the setting. */
-static void format_optional_int(const struct config_setting *w, const struct setting_target *from,
+static void format_optional_int(const struct config_setting *setting, const struct setting_target *from,
                                 struct value_strings *to)
 {
-        if (*SETTING_FIELD(int, w, from) != 0)
-                format_integer(w, from, to);
+        if (*SETTING_FIELD(int, setting, from) != 0)
+                format_integer(setting, from, to);
 }
 
 const struct value_type value_type_optional_int = {"a number", parse_integer, format_optional_int};
 
 /* Prints only "yes", for the same reason. */
-static void format_optional_bool(const struct config_setting *w, const struct setting_target *from,
+static void format_optional_bool(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
-        if (*SETTING_FIELD(bool, w, from))
-                format_bool(w, from, to);
+        if (*SETTING_FIELD(bool, setting, from))
+                format_bool(setting, from, to);
 }
 
 const struct value_type value_type_optional_bool = {"yes or no", parse_bool, format_optional_bool};
@@ -310,10 +310,10 @@ const struct value_type value_type_optional_bool = {"yes or no", parse_bool, for
 
 /* Validates the profile and records whether it is "auto". apply_timing_profile() in build/build.c derives the
  * timing values. */
-static int parse_profile(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_profile(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
-        int i = find_choice(w, text, why, size);
+        int i = find_choice(setting, text, why, size);
 
         if (i < 0)
                 return i;
@@ -322,54 +322,54 @@ static int parse_profile(const struct config_setting *w, const struct setting_ta
 }
 
 /* Prints only the profile "auto". The other profiles are fully expressed by `heartbeat` and `dead`. */
-static void format_profile(const struct config_setting *w, const struct setting_target *from,
+static void format_profile(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
         if (((const struct config *)from->object)->auto_tuning)
-                value_strings_add(to, "%s", w->choices[PROFILE_AUTO]);
+                value_strings_add(to, "%s", setting->choices[PROFILE_AUTO]);
 }
 
 const struct value_type value_type_profile = {"a profile", parse_profile, format_profile};
 
-static int parse_events(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_events(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
-        int i = find_choice(w, text, why, size);
+        int i = find_choice(setting, text, why, size);
 
         if (i < 0)
                 return i;
-        if (*SETTING_FIELD(unsigned, w, to) & 1U << i) {
+        if (*SETTING_FIELD(unsigned, setting, to) & 1U << i) {
                 snprintf(why, size, "is listed twice");
                 return -EINVAL;
         }
-        *SETTING_FIELD(unsigned, w, to) |= 1U << i;
+        *SETTING_FIELD(unsigned, setting, to) |= 1U << i;
         return 0;
 }
 
-static void format_events(const struct config_setting *w, const struct setting_target *from,
+static void format_events(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        for (int i = 0; w->choices[i]; i++)
-                if (*SETTING_FIELD(unsigned, w, from) & 1U << i)
-                        value_strings_add(to, "%s", w->choices[i]);
+        for (int i = 0; setting->choices[i]; i++)
+                if (*SETTING_FIELD(unsigned, setting, from) & 1U << i)
+                        value_strings_add(to, "%s", setting->choices[i]);
 }
 
 const struct value_type value_type_events = {"events", parse_events, format_events};
 
-static int parse_text(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_text(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        if (!text_copy(SETTING_FIELD(char, w, to), (size_t)w->max, text)) {
-                snprintf(why, size, "is longer than %lld characters", (long long)w->max - 1);
+        if (!text_copy(SETTING_FIELD(char, setting, to), (size_t)setting->max, text)) {
+                snprintf(why, size, "is longer than %lld characters", (long long)setting->max - 1);
                 return -EINVAL;
         }
         return 0;
 }
 
-static void format_text(const struct config_setting *w, const struct setting_target *from,
+static void format_text(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
 }
 
 const struct value_type value_type_text = {"a string", parse_text, format_text};
@@ -391,7 +391,7 @@ static const char *fstab_tag_to_directory(const char *text, size_t *ret_skip)
         return NULL;
 }
 
-static int parse_path(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_path(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         size_t skip;
@@ -405,12 +405,12 @@ static int parse_path(const struct config_setting *w, const struct setting_targe
                 snprintf(why, size, "is not an absolute path; start it with '/'");
                 return -EINVAL;
         }
-        return parse_text(w, to, text, why, size);
+        return parse_text(setting, to, text, why, size);
 }
 
 const struct value_type value_type_path = {"a path", parse_path, format_text};
 
-static int parse_name(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_name(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         if (!text_is_valid_name(text)) {
@@ -419,14 +419,14 @@ static int parse_name(const struct config_setting *w, const struct setting_targe
                          "letter or digit");
                 return -EINVAL;
         }
-        return parse_text(w, to, text, why, size);
+        return parse_text(setting, to, text, why, size);
 }
 
 const struct value_type value_type_name = {"a name", parse_name, format_text};
 
 /* Stores a user or interface name. Invisible and look-alike Unicode characters are rejected even in quotes,
  * because no such name contains them. */
-static int parse_user_or_interface_name(const struct config_setting *w, const struct setting_target *to,
+static int parse_user_or_interface_name(const struct config_setting *setting, const struct setting_target *to,
                                         const char *text, char *why, size_t size)
 {
         char trap[CONFUSABLE_TEXT_SIZE];
@@ -435,10 +435,10 @@ static int parse_user_or_interface_name(const struct config_setting *w, const st
                 snprintf(why, size, "contains a misleading character: %s", trap);
                 return -EINVAL;
         }
-        return parse_text(w, to, text, why, size);
+        return parse_text(setting, to, text, why, size);
 }
 
-static int parse_user(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_user(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         if (text[0] == '-' || strpbrk(text, "/: \t")) {
@@ -446,21 +446,21 @@ static int parse_user(const struct config_setting *w, const struct setting_targe
                          "is not a valid user name; it cannot start with '-' or contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return parse_user_or_interface_name(w, to, text, why, size);
+        return parse_user_or_interface_name(setting, to, text, why, size);
 }
 
 const struct value_type value_type_user = {"a user name", parse_user, format_text};
 
 /* Validates and stores a network interface name, following the kernel's rules in dev_valid_name()
  * (net/core/dev.c). */
-static int parse_device(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_device(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
                 snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return parse_user_or_interface_name(w, to, text, why, size);
+        return parse_user_or_interface_name(setting, to, text, why, size);
 }
 
 const struct value_type value_type_device = {"an interface name", parse_device, format_text};
@@ -482,16 +482,16 @@ static int parse_host_ip(const char *text, struct ip *ret_ip, char *why, size_t 
         return 0;
 }
 
-static int parse_ip(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_ip(const struct config_setting *setting, const struct setting_target *to, const char *text,
                     char *why, size_t size)
 {
-        return parse_host_ip(text, SETTING_FIELD(struct ip, w, to), why, size);
+        return parse_host_ip(text, SETTING_FIELD(struct ip, setting, to), why, size);
 }
 
-static void format_ip(const struct config_setting *w, const struct setting_target *from,
+static void format_ip(const struct config_setting *setting, const struct setting_target *from,
                       struct value_strings *to)
 {
-        const struct ip *ip = SETTING_FIELD(struct ip, w, from);
+        const struct ip *ip = SETTING_FIELD(struct ip, setting, from);
         char text[IP_TEXT_SIZE];
 
         if (ip->family != 0)
@@ -505,24 +505,24 @@ static bool is_same_ip(const void *a, const void *b)
         return ip_equal(a, b);
 }
 
-static int parse_ip_list_item(const struct config_setting *w, const struct setting_target *to,
+static int parse_ip_list_item(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
         struct ip ip;
 
         if (parse_host_ip(text, &ip, why, size) < 0)
                 return -EINVAL;
-        return config_array_add_unique(w, to, &ip, sizeof(ip), is_same_ip, why, size);
+        return config_array_add_unique(setting, to, &ip, sizeof(ip), is_same_ip, why, size);
 }
 
-static void format_ip_list(const struct config_setting *w, const struct setting_target *from,
+static void format_ip_list(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
-        size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
+        size_t count = *(const size_t *)((const char *)from->object + setting->count_offset);
         char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < count; i++)
-                value_strings_add(to, "%s", ip_format(&SETTING_FIELD(struct ip, w, from)[i], text));
+                value_strings_add(to, "%s", ip_format(&SETTING_FIELD(struct ip, setting, from)[i], text));
 }
 
 const struct value_type value_type_ips = {"addresses", parse_ip_list_item, format_ip_list};

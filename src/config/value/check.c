@@ -18,13 +18,13 @@
 #define BYTES_MAX (1LL << 50)
 
 /* Stores an allocated copy of the string. An empty string is stored as NULL. */
-static int parse_string(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_string(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
-        char **field = SETTING_FIELD(char *, w, to);
+        char **field = SETTING_FIELD(char *, setting, to);
 
-        if (strlen(text) >= (size_t)w->max) {
-                snprintf(why, size, "is longer than %lld characters", (long long)w->max - 1);
+        if (strlen(text) >= (size_t)setting->max) {
+                snprintf(why, size, "is longer than %lld characters", (long long)setting->max - 1);
                 return -EINVAL;
         }
         free(*field);
@@ -32,18 +32,18 @@ static int parse_string(const struct config_setting *w, const struct setting_tar
         return 0;
 }
 
-static void format_string(const struct config_setting *w, const struct setting_target *from,
+static void format_string(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        const char *text = *SETTING_FIELD(char *, w, from);
+        const char *text = *SETTING_FIELD(char *, setting, from);
 
         if (text)
                 value_strings_add(to, "%s", text);
 }
 
-static void free_string(const struct config_setting *w, const struct setting_target *of)
+static void free_string(const struct config_setting *setting, const struct setting_target *of)
 {
-        char **field = SETTING_FIELD(char *, w, of);
+        char **field = SETTING_FIELD(char *, setting, of);
 
         free(*field);
         *field = NULL;
@@ -77,24 +77,24 @@ static bool is_valid_url(const char *text, char *why, size_t size)
         return false;
 }
 
-static int parse_url(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_url(const struct config_setting *setting, const struct setting_target *to, const char *text,
                      char *why, size_t size)
 {
-        return is_valid_url(text, why, size) ? value_type_text.parse(w, to, text, why, size) : -EINVAL;
+        return is_valid_url(text, why, size) ? value_type_text.parse(setting, to, text, why, size) : -EINVAL;
 }
 
-static void format_url(const struct config_setting *w, const struct setting_target *from,
+static void format_url(const struct config_setting *setting, const struct setting_target *from,
                        struct value_strings *to)
 {
-        value_type_text.format(w, from, to);
+        value_type_text.format(setting, from, to);
 }
 
 const struct value_type value_type_url = {"a URL", parse_url, format_url, NULL};
 
-static int parse_allocated_url(const struct config_setting *w, const struct setting_target *to,
+static int parse_allocated_url(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
-        return is_valid_url(text, why, size) ? parse_string(w, to, text, why, size) : -EINVAL;
+        return is_valid_url(text, why, size) ? parse_string(setting, to, text, why, size) : -EINVAL;
 }
 
 const struct value_type value_type_allocated_url = {"a URL", parse_allocated_url, format_string, free_string};
@@ -124,8 +124,8 @@ static bool has_safe_repeat_counts(const char *text)
 
 /* Validates and stores a Perl-compatible expression, which perl_regex_has_prefix() has recognized by its
  * prefix. */
-static int parse_perl_regex(const struct config_setting *w, const struct setting_target *to, const char *text,
-                            char *why, size_t size)
+static int parse_perl_regex(const struct config_setting *setting, const struct setting_target *to,
+                            const char *text, char *why, size_t size)
 {
         char message[160];
         struct perl_regex *perl = perl_regex_compile(text, message, sizeof(message));
@@ -135,19 +135,19 @@ static int parse_perl_regex(const struct config_setting *w, const struct setting
                 return -EINVAL;
         }
         perl_regex_free(perl);
-        return parse_string(w, to, text, why, size);
+        return parse_string(setting, to, text, why, size);
 }
 
-static int parse_regex(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_regex(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         char message[128];
         regex_t regex;
 
-        if (strlen(text) >= (size_t)w->max)
-                return parse_string(w, to, text, why, size);
+        if (strlen(text) >= (size_t)setting->max)
+                return parse_string(setting, to, text, why, size);
         if (perl_regex_has_prefix(text))
-                return parse_perl_regex(w, to, text, why, size);
+                return parse_perl_regex(setting, to, text, why, size);
         if (!has_safe_repeat_counts(text)) {
                 snprintf(why, size,
                          "has {...} counts that expand to more than 1000 repetitions; use smaller counts, "
@@ -161,15 +161,15 @@ static int parse_regex(const struct config_setting *w, const struct setting_targ
                 return -EINVAL;
         }
         regfree(&regex);
-        return parse_string(w, to, text, why, size);
+        return parse_string(setting, to, text, why, size);
 }
 
 const struct value_type value_type_regex = {"a regular expression", parse_regex, format_string, free_string};
 
-static int parse_status_range(const struct config_setting *w, const struct setting_target *to,
+static int parse_status_range(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
-        struct status_ranges *s = SETTING_FIELD(struct status_ranges, w, to);
+        struct status_ranges *s = SETTING_FIELD(struct status_ranges, setting, to);
         int from = 0, last = 0, used = 0;
 
         if (sscanf(text, "%3d-%3d%n", &from, &last, &used) != 2 || text[used] != '\0') {
@@ -194,10 +194,10 @@ static int parse_status_range(const struct config_setting *w, const struct setti
         return 0;
 }
 
-static void format_status_ranges(const struct config_setting *w, const struct setting_target *from,
+static void format_status_ranges(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
-        const struct status_ranges *s = SETTING_FIELD(struct status_ranges, w, from);
+        const struct status_ranges *s = SETTING_FIELD(struct status_ranges, setting, from);
 
         for (size_t i = 0; i < s->count; i++)
                 if (s->range[i].from == s->range[i].to)
@@ -211,9 +211,9 @@ const struct value_type value_type_status_ranges = {"status codes", parse_status
 
 /* Lists of strings, which are NULL-terminated, or NULL if empty. */
 
-static void free_list(const struct config_setting *w, const struct setting_target *of)
+static void free_list(const struct config_setting *setting, const struct setting_target *of)
 {
-        char ***list = SETTING_FIELD(char **, w, of);
+        char ***list = SETTING_FIELD(char **, setting, of);
 
         for (char **text = *list; text && *text; text++)
                 free(*text);
@@ -223,7 +223,7 @@ static void free_list(const struct config_setting *w, const struct setting_targe
 
 /* Validates an HTTP header and adds it to the list. The field name must be a token (RFC 9110, section 5.1).
  * The value must not contain control characters, which could start another header line. */
-static int parse_http_header(const struct config_setting *w, const struct setting_target *to,
+static int parse_http_header(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
         size_t name = strcspn(text, ":");
@@ -237,7 +237,7 @@ static int parse_http_header(const struct config_setting *w, const struct settin
                 snprintf(why, size, "is not a valid HTTP header; write \"Name: value\"");
                 return -EINVAL;
         }
-        if (config_is_strict() && strcmp(w->section, "alert webhook") == 0 &&
+        if (config_is_strict() && strcmp(setting->section, "alert webhook") == 0 &&
             (strncasecmp(text, "Content-Length:", 15) == 0 ||
              strncasecmp(text, "Transfer-Encoding:", 18) == 0)) {
                 snprintf(why, size,
@@ -245,20 +245,20 @@ static int parse_http_header(const struct config_setting *w, const struct settin
                          "list");
                 return -EINVAL;
         }
-        return config_list_add(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why, size);
 }
 
 const struct value_type value_type_headers = {"headers", parse_http_header, config_list_format, free_list};
 
-static int parse_dns_answer(const struct config_setting *w, const struct setting_target *to, const char *text,
-                            char *why, size_t size)
+static int parse_dns_answer(const struct config_setting *setting, const struct setting_target *to,
+                            const char *text, char *why, size_t size)
 {
         if (text[0] == '\0' || strlen(text) > 255) {
                 snprintf(why, size,
                          "is empty or too long; an expected DNS answer must have 1 to 255 characters");
                 return -EINVAL;
         }
-        return config_list_add(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why, size);
 }
 
 const struct value_type value_type_dns_answers = {"answers", parse_dns_answer, config_list_format, free_list};
@@ -283,7 +283,7 @@ static bool is_host_name(const char *text)
 }
 
 /* Stores an IP address in the check's `ip`, or a host name in its `host`. */
-static int parse_host(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_host(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         struct config_check *c = to->object;
@@ -294,7 +294,7 @@ static int parse_host(const struct config_setting *w, const struct setting_targe
                 c->ip = (struct ip){0};
                 return 0;
         }
-        if (value_type_ip.parse(w, to, text, why, size) == 0) {
+        if (value_type_ip.parse(setting, to, text, why, size) == 0) {
                 free(c->host);
                 c->host = NULL;
                 return 0;
@@ -306,7 +306,7 @@ static int parse_host(const struct config_setting *w, const struct setting_targe
         return -EINVAL;
 }
 
-static void format_host(const struct config_setting *w, const struct setting_target *from,
+static void format_host(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
         const struct config_check *c = from->object;
@@ -314,10 +314,10 @@ static void format_host(const struct config_setting *w, const struct setting_tar
         if (c->host)
                 value_strings_add(to, "%s", c->host);
         else
-                value_type_ip.format(w, from, to);
+                value_type_ip.format(setting, from, to);
 }
 
-static void free_host(const struct config_setting *w, const struct setting_target *of)
+static void free_host(const struct config_setting *setting, const struct setting_target *of)
 {
         struct config_check *c = of->object;
 
@@ -328,8 +328,8 @@ static void free_host(const struct config_setting *w, const struct setting_targe
 const struct value_type value_type_host = {"an IP address", parse_host, format_host, free_host};
 
 /* The host is passed to a command as an argument, so it must not look like an option. */
-static int parse_hostname(const struct config_setting *w, const struct setting_target *to, const char *text,
-                          char *why, size_t size)
+static int parse_hostname(const struct config_setting *setting, const struct setting_target *to,
+                          const char *text, char *why, size_t size)
 {
         bool bad = text[0] == '\0' || text[0] == '-' || strlen(text) > 253;
 
@@ -341,39 +341,39 @@ static int parse_hostname(const struct config_setting *w, const struct setting_t
                         "is not a valid host name or IP address; write, for example, www.example.org or 10.0.0.1");
                 return -EINVAL;
         }
-        return config_list_add(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why, size);
 }
 
 const struct value_type value_type_hostnames = {"hosts", parse_hostname, config_list_format, free_list};
 
-static int parse_file_path(const struct config_setting *w, const struct setting_target *to, const char *text,
-                           char *why, size_t size)
+static int parse_file_path(const struct config_setting *setting, const struct setting_target *to,
+                           const char *text, char *why, size_t size)
 {
         if (text[0] != '/') {
                 snprintf(why, size, "is not an absolute path; start it with '/'");
                 return -EINVAL;
         }
-        return parse_string(w, to, text, why, size);
+        return parse_string(setting, to, text, why, size);
 }
 
 const struct value_type value_type_file = {"a path", parse_file_path, format_string, free_string};
 
 /* Like value_type_device in basic.c, but stores an allocated string. */
-static int parse_interface(const struct config_setting *w, const struct setting_target *to, const char *text,
-                           char *why, size_t size)
+static int parse_interface(const struct config_setting *setting, const struct setting_target *to,
+                           const char *text, char *why, size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
                 snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return parse_string(w, to, text, why, size);
+        return parse_string(setting, to, text, why, size);
 }
 
 const struct value_type value_type_interface = {"an interface name", parse_interface, format_string,
                                                 free_string};
 
 /* Accepts the characters that systemd.unit(5) allows. */
-static int parse_unit(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_unit(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         const char *at = strchr(text, '@');
@@ -387,7 +387,7 @@ static int parse_unit(const struct config_setting *w, const struct setting_targe
                 snprintf(why, size, "is a systemd template; specify an instance, such as %.*s@main",
                          (int)(at - text), text);
         else
-                return parse_string(w, to, text, why, size);
+                return parse_string(setting, to, text, why, size);
         return -EINVAL;
 }
 
@@ -395,7 +395,7 @@ const struct value_type value_type_unit = {"a unit name", parse_unit, format_str
 
 /* The value is sent in a line-based protocol, so it must not contain control characters that could start
  * another line. */
-static int parse_single_line(const struct config_setting *w, const struct setting_target *to,
+static int parse_single_line(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
         for (const char *c = text; *c; c++)
@@ -403,15 +403,15 @@ static int parse_single_line(const struct config_setting *w, const struct settin
                         snprintf(why, size, "contains a control character; remove that character");
                         return -EINVAL;
                 }
-        return parse_string(w, to, text, why, size);
+        return parse_string(setting, to, text, why, size);
 }
 
 const struct value_type value_type_line = {"a string", parse_single_line, format_string, free_string};
 
 /* In a request, the URI is delimited by spaces or by <>, so it must not contain them (RFC 3261, section
  * 25.1). */
-static int parse_sip_uri(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_sip_uri(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
         bool bad = strncmp(text, "sip:", 4) != 0 && strncmp(text, "sips:", 5) != 0;
 
@@ -421,15 +421,15 @@ static int parse_sip_uri(const struct config_setting *w, const struct setting_ta
                 snprintf(why, size, "is not a valid SIP URI; write, for example, sip:user@example.org");
                 return -EINVAL;
         }
-        return parse_string(w, to, text, why, size);
+        return parse_string(setting, to, text, why, size);
 }
 
 const struct value_type value_type_sip_uri = {"a SIP URI", parse_sip_uri, format_string, free_string};
 
 static const char byte_units[] = "KMGT"; /* Each unit is 1024 times the previous one. */
 
-static int parse_bytes(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_bytes(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         const char *end = text + strspn(text, "0123456789"),
                    *unit = *end ? strchr(byte_units, toupper(*end)) : NULL;
@@ -441,14 +441,14 @@ static int parse_bytes(const struct config_setting *w, const struct setting_targ
                 snprintf(why, size, "is not a valid size; write, for example, 500M or 20G (at most 1024T)");
                 return -EINVAL;
         }
-        *SETTING_FIELD(int64_t, w, to) = n << shift;
+        *SETTING_FIELD(int64_t, setting, to) = n << shift;
         return 0;
 }
 
-static void format_bytes(const struct config_setting *w, const struct setting_target *from,
+static void format_bytes(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
-        int64_t n = *SETTING_FIELD(int64_t, w, from);
+        int64_t n = *SETTING_FIELD(int64_t, setting, from);
         const char *unit = byte_units;
 
         if (n == 0 || n % 1024) {
@@ -465,23 +465,23 @@ const struct value_type value_type_bytes = {"a number of bytes", parse_bytes, fo
 /* Parses `penalty` like any integer. The setting has its own type only so that format_penalty() can omit the
  * default 0. Otherwise `penalty` would be printed for every check, although it is valid only in the checks of
  * nodes. */
-static int parse_penalty(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_penalty(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
-        return value_type_int.parse(w, to, text, why, size);
+        return value_type_int.parse(setting, to, text, why, size);
 }
 
-static void format_penalty(const struct config_setting *w, const struct setting_target *from,
+static void format_penalty(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
-        if (*SETTING_FIELD(int, w, from))
-                value_type_int.format(w, from, to);
+        if (*SETTING_FIELD(int, setting, from))
+                value_type_int.format(setting, from, to);
 }
 
 const struct value_type value_type_penalty = {"a number", parse_penalty, format_penalty};
 
-static int parse_digest(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_digest(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         size_t n = strspn(text, "0123456789abcdefABCDEF");
 
@@ -492,8 +492,8 @@ static int parse_digest(const struct config_setting *w, const struct setting_tar
                         "that md5sum prints");
                 return -EINVAL;
         }
-        int error = parse_string(w, to, text, why, size);
-        for (char *c = *SETTING_FIELD(char *, w, to); c && *c; c++)
+        int error = parse_string(setting, to, text, why, size);
+        for (char *c = *SETTING_FIELD(char *, setting, to); c && *c; c++)
                 *c = (char)tolower((unsigned char)*c);
         return error;
 }

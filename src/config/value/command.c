@@ -9,21 +9,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int parse_command(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_command(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
         char **argv = argv_split(text, why, size);
 
         if (!argv)
                 return -EINVAL;
-        *SETTING_FIELD(char **, w, to) = argv;
+        *SETTING_FIELD(char **, setting, to) = argv;
         return 0;
 }
 
-static void format_command(const struct config_setting *w, const struct setting_target *from,
+static void format_command(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
-        char **argv = *SETTING_FIELD(char **, w, from);
+        char **argv = *SETTING_FIELD(char **, setting, from);
         char *text = argv ? argv_join(argv) : NULL;
 
         if (!text)
@@ -32,9 +32,9 @@ static void format_command(const struct config_setting *w, const struct setting_
         free(text);
 }
 
-static void free_command(const struct config_setting *w, const struct setting_target *of)
+static void free_command(const struct config_setting *setting, const struct setting_target *of)
 {
-        char ***argv = SETTING_FIELD(char **, w, of);
+        char ***argv = SETTING_FIELD(char **, setting, of);
 
         argv_free(*argv);
         *argv = NULL;
@@ -44,16 +44,16 @@ const struct value_type value_type_command = {"a command", parse_command, format
 
 #define ENVIRONMENT_ENTRIES_MAX 1024
 
-static int parse_environment(const struct config_setting *w, const struct setting_target *to,
+static int parse_environment(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
-        char ***list = SETTING_FIELD(char **, w, to);
+        char ***list = SETTING_FIELD(char **, setting, to);
         size_t name = strcspn(text, "=");
         size_t n = 0;
 
         /* The name in a 'plug' entry is that of a node, which may begin with a digit. */
         if (text[name] != '=' || name == 0 ||
-            (isdigit((unsigned char)text[0]) && strcmp(w->name, "plug") != 0)) {
+            (isdigit((unsigned char)text[0]) && strcmp(setting->name, "plug") != 0)) {
                 snprintf(why, size, "is not in the form NAME=VALUE");
                 return -EINVAL;
         }
@@ -75,25 +75,25 @@ static int parse_environment(const struct config_setting *w, const struct settin
         return 0;
 }
 
-static void format_environment(const struct config_setting *w, const struct setting_target *from,
+static void format_environment(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        for (char **e = *SETTING_FIELD(char **, w, from); e && *e; e++)
+        for (char **e = *SETTING_FIELD(char **, setting, from); e && *e; e++)
                 value_strings_add(to, "%s", *e);
 }
 
 const struct value_type value_type_environment = {"settings", parse_environment, format_environment,
                                                   free_command};
 
-static int parse_signal(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_signal(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         const char *name = strncmp(text, "SIG", 3) == 0 ? text + 3 : text;
 
         for (int i = 1; i < 32; i++) {
                 const char *known = sigabbrev_np(i);
                 if (known && strcmp(known, name) == 0) {
-                        text_copy(SETTING_FIELD(char, w, to),
+                        text_copy(SETTING_FIELD(char, setting, to),
                                   sizeof(((struct config_process_resource *)0)->stop_signal), name);
                         return 0;
                 }
@@ -102,10 +102,10 @@ static int parse_signal(const struct config_setting *w, const struct setting_tar
         return -EINVAL;
 }
 
-static void format_signal(const struct config_setting *w, const struct setting_target *from,
+static void format_signal(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
 }
 
 const struct value_type value_type_signal = {"a signal", parse_signal, format_signal};

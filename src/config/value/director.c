@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-static int parse_endpoint(const struct config_setting *w, const struct setting_target *to, const char *text,
-                          char *why, size_t size)
+static int parse_endpoint(const struct config_setting *setting, const struct setting_target *to,
+                          const char *text, char *why, size_t size)
 {
-        struct config_real_server *r = SETTING_FIELD(struct config_real_server, w, to);
+        struct config_real_server *r = SETTING_FIELD(struct config_real_server, setting, to);
 
         if (ip_parse_endpoint(text, &r->ip, &r->port) < 0) {
                 snprintf(why, size,
@@ -19,10 +19,10 @@ static int parse_endpoint(const struct config_setting *w, const struct setting_t
         return 0;
 }
 
-static void format_endpoint(const struct config_setting *w, const struct setting_target *from,
+static void format_endpoint(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
-        const struct config_real_server *r = SETTING_FIELD(const struct config_real_server, w, from);
+        const struct config_real_server *r = SETTING_FIELD(const struct config_real_server, setting, from);
         char text[IP_TEXT_SIZE];
 
         if (r->ip.family == 0)

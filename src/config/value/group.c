@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int parse_nodes(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_nodes(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         const char *known[NODES_MAX];
-        uint8_t *node = SETTING_FIELD(uint8_t, w, to);
-        size_t *count = (size_t *)(void *)((char *)to->object + w->count_offset);
+        uint8_t *node = SETTING_FIELD(uint8_t, setting, to);
+        size_t *count = (size_t *)(void *)((char *)to->object + setting->count_offset);
         int i = config_find_node(to->config, text);
 
         if (strlen(text) >= NAME_SIZE) {
@@ -41,11 +41,11 @@ static int parse_nodes(const struct config_setting *w, const struct setting_targ
         return 0;
 }
 
-static void format_nodes(const struct config_setting *w, const struct setting_target *from,
+static void format_nodes(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
-        const uint8_t *node = SETTING_FIELD(uint8_t, w, from);
-        size_t count = *(const size_t *)(const void *)((const char *)from->object + w->count_offset);
+        const uint8_t *node = SETTING_FIELD(uint8_t, setting, from);
+        size_t count = *(const size_t *)(const void *)((const char *)from->object + setting->count_offset);
 
         for (size_t i = 0; i < count; i++)
                 value_strings_add(to, "%s", from->config->node[node[i]].name);
@@ -53,17 +53,17 @@ static void format_nodes(const struct config_setting *w, const struct setting_ta
 
 const struct value_type value_type_nodes = {"nodes", parse_nodes, format_nodes};
 
-static int parse_preferences(const struct config_setting *w, const struct setting_target *to,
+static int parse_preferences(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
-        size_t *count = (size_t *)(void *)((char *)to->object + w->count_offset);
+        size_t *count = (size_t *)(void *)((char *)to->object + setting->count_offset);
         char *end;
         long n = strtol(text, &end, 10);
 
-        if (!isdigit((unsigned char)text[0]) || *end || n < w->min || n > w->max) {
+        if (!isdigit((unsigned char)text[0]) || *end || n < setting->min || n > setting->max) {
                 *count = 0; /* Avoid a second error about too few values. */
-                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->min,
-                         (long long)w->max);
+                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)setting->min,
+                         (long long)setting->max);
                 return -EINVAL;
         }
         if (*count == NODES_MAX) {
@@ -71,25 +71,25 @@ static int parse_preferences(const struct config_setting *w, const struct settin
                          "is one value too many; specify one preference score for each entry in 'nodes'");
                 return -EINVAL;
         }
-        SETTING_FIELD(uint16_t, w, to)[(*count)++] = (uint16_t)n;
+        SETTING_FIELD(uint16_t, setting, to)[(*count)++] = (uint16_t)n;
         return 0;
 }
 
-static void format_preferences(const struct config_setting *w, const struct setting_target *from,
+static void format_preferences(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        size_t count = *(const size_t *)(const void *)((const char *)from->object + w->count_offset);
+        size_t count = *(const size_t *)(const void *)((const char *)from->object + setting->count_offset);
 
         for (size_t i = 0; i < count; i++)
-                value_strings_add(to, "%u", SETTING_FIELD(uint16_t, w, from)[i]);
+                value_strings_add(to, "%u", SETTING_FIELD(uint16_t, setting, from)[i]);
 }
 
 const struct value_type value_type_preferences = {"numbers", parse_preferences, format_preferences};
 
 /* Stores the name of another group. validate/constraints.c verifies that the group exists, once all groups
  * have been read. */
-static int parse_groups(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_groups(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         const struct config_group *g = to->object;
 
@@ -97,25 +97,25 @@ static int parse_groups(const struct config_setting *w, const struct setting_tar
                 snprintf(why, size, "is the name of this group itself; specify a different group");
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, SIZE_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, SIZE_MAX, why, size);
 }
 
 const struct value_type value_type_groups = {"groups", parse_groups, config_list_format};
 
-static int parse_lag(const struct config_setting *w, const struct setting_target *to, const char *text,
+static int parse_lag(const struct config_setting *setting, const struct setting_target *to, const char *text,
                      char *why, size_t size)
 {
-        return value_type_span.parse(w, to, text, why, size);
+        return value_type_span.parse(setting, to, text, why, size);
 }
 
 /* Prints `lag` only if the group has `reads`, because it has no effect otherwise. */
-static void format_lag(const struct config_setting *w, const struct setting_target *from,
+static void format_lag(const struct config_setting *setting, const struct setting_target *from,
                        struct value_strings *to)
 {
         const struct config_group *g = from->object;
 
         if (g->reads[0])
-                value_type_span.format(w, from, to);
+                value_type_span.format(setting, from, to);
 }
 
 const struct value_type value_type_lag = {"a duration", parse_lag, format_lag};
@@ -126,8 +126,8 @@ static const char *skip_blanks(const char *text)
         return text + strspn(text, " \t");
 }
 
-static int parse_failback(const struct config_setting *w, const struct setting_target *to, const char *text,
-                          char *why, size_t size)
+static int parse_failback(const struct config_setting *setting, const struct setting_target *to,
+                          const char *text, char *why, size_t size)
 {
         struct config_group *g = to->object;
 
@@ -163,7 +163,7 @@ static void format_prefixed_span(const char *before, span s, struct value_string
         value_strings_free(&t);
 }
 
-static void format_failback(const struct config_setting *w, const struct setting_target *from,
+static void format_failback(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
         const struct config_group *g = from->object;
@@ -177,7 +177,7 @@ static void format_failback(const struct config_setting *w, const struct setting
 
 const struct value_type value_type_failback = {"a failback policy", parse_failback, format_failback};
 
-static int parse_restart_limit(const struct config_setting *w, const struct setting_target *to,
+static int parse_restart_limit(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
         struct config_group *g = to->object;
@@ -199,7 +199,7 @@ static int parse_restart_limit(const struct config_setting *w, const struct sett
         return 0;
 }
 
-static void format_restart_limit(const struct config_setting *w, const struct setting_target *from,
+static void format_restart_limit(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
         const struct config_group *g = from->object;

@@ -62,7 +62,7 @@ static int parse_serial_spec(const char *text, struct config_serial *s, char *wh
         return 0;
 }
 
-static int parse_serial_lines(const struct config_setting *w, const struct setting_target *to,
+static int parse_serial_lines(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
         struct config_node *n = to->object;
@@ -77,16 +77,16 @@ static int parse_serial_lines(const struct config_setting *w, const struct setti
                                  "device");
                         return -EINVAL;
                 }
-        if (n->serial_count == (size_t)w->max) {
+        if (n->serial_count == (size_t)setting->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->max);
+                         (long long)setting->max);
                 return -EINVAL;
         }
         n->serial[n->serial_count++] = s;
         return 0;
 }
 
-static void format_serial_lines(const struct config_setting *w, const struct setting_target *from,
+static void format_serial_lines(const struct config_setting *setting, const struct setting_target *from,
                                 struct value_strings *to)
 {
         const struct config_node *n = from->object;
@@ -99,8 +99,8 @@ static void format_serial_lines(const struct config_setting *w, const struct set
 const struct value_type value_type_serial_lines = {"serial lines", parse_serial_lines, format_serial_lines};
 
 /* Parses "ADDRESS/BITS", the node's own address, from which the broadcast address is derived. */
-static int parse_broadcasts(const struct config_setting *w, const struct setting_target *to, const char *text,
-                            char *why, size_t size)
+static int parse_broadcasts(const struct config_setting *setting, const struct setting_target *to,
+                            const char *text, char *why, size_t size)
 {
         struct config_node *n = to->object;
         struct ip ip;
@@ -113,9 +113,9 @@ static int parse_broadcasts(const struct config_setting *w, const struct setting
                          "address (not the broadcast address), as in 192.168.7.1/24");
                 return -EINVAL;
         }
-        if (n->broadcast_count == (size_t)w->max) {
+        if (n->broadcast_count == (size_t)setting->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->max);
+                         (long long)setting->max);
                 return -EINVAL;
         }
         n->broadcast_bits[n->broadcast_count] = bits;
@@ -123,7 +123,7 @@ static int parse_broadcasts(const struct config_setting *w, const struct setting
         return 0;
 }
 
-static void format_broadcasts(const struct config_setting *w, const struct setting_target *from,
+static void format_broadcasts(const struct config_setting *setting, const struct setting_target *from,
                               struct value_strings *to)
 {
         const struct config_node *n = from->object;
@@ -136,19 +136,19 @@ static void format_broadcasts(const struct config_setting *w, const struct setti
 const struct value_type value_type_broadcasts = {"addresses with a prefix length", parse_broadcasts,
                                                  format_broadcasts};
 
-static int parse_multicast_ttl(const struct config_setting *w, const struct setting_target *to,
+static int parse_multicast_ttl(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
-        return value_type_int.parse(w, to, text, why, size);
+        return value_type_int.parse(setting, to, text, why, size);
 }
 
 /* Prints the TTL only if a node uses multicast, because it has no effect otherwise. */
-static void format_multicast_ttl(const struct config_setting *w, const struct setting_target *from,
+static void format_multicast_ttl(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
 {
         for (size_t i = 0; i < from->config->node_count; i++)
                 if (from->config->node[i].multicast_count) {
-                        value_type_int.format(w, from, to);
+                        value_type_int.format(setting, from, to);
                         return;
                 }
 }

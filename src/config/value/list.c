@@ -39,24 +39,24 @@ int config_list_add_unique(char ***list, const char *text, size_t maximum, char 
         return config_list_add(list, text, maximum, why, size);
 }
 
-int config_array_add_unique(const struct config_setting *w, const struct setting_target *to, const void *item,
-                            size_t item_size, list_equal_fn *equal, char *why, size_t size)
+int config_array_add_unique(const struct config_setting *setting, const struct setting_target *to,
+                            const void *item, size_t item_size, list_equal_fn *equal, char *why, size_t size)
 {
-        size_t *count = (size_t *)((char *)to->object + w->count_offset);
-        char *list = SETTING_FIELD(char, w, to);
+        size_t *count = (size_t *)((char *)to->object + setting->count_offset);
+        char *list = SETTING_FIELD(char, setting, to);
 
         for (size_t i = 0; i < *count; i++)
                 if (equal(list + i * item_size, item))
                         return reject_duplicate(why, size);
-        if (*count == (size_t)w->max)
+        if (*count == (size_t)setting->max)
                 return reject_too_many_values(*count, why, size);
         memcpy(list + (*count)++ * item_size, item, item_size);
         return 0;
 }
 
-void config_list_format(const struct config_setting *w, const struct setting_target *from,
+void config_list_format(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        for (char **text = *SETTING_FIELD(char **, w, from); text && *text; text++)
+        for (char **text = *SETTING_FIELD(char **, setting, from); text && *text; text++)
                 value_strings_add(to, "%s", *text);
 }

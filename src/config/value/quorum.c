@@ -9,8 +9,8 @@
 #include <errno.h>
 #include <string.h>
 
-static int parse_endpoints(const struct config_setting *w, const struct setting_target *to, const char *text,
-                           char *why, size_t size)
+static int parse_endpoints(const struct config_setting *setting, const struct setting_target *to,
+                           const char *text, char *why, size_t size)
 {
         const char *host = strstr(text, "://");
 
@@ -20,13 +20,13 @@ static int parse_endpoints(const struct config_setting *w, const struct setting_
         }
         if (config_is_strict() && !url_host_is_valid(host + 3, why, size))
                 return -EINVAL;
-        return config_list_add(SETTING_FIELD(char **, w, to), text, SIZE_MAX, why, size);
+        return config_list_add(SETTING_FIELD(char **, setting, to), text, SIZE_MAX, why, size);
 }
 
 const struct value_type value_type_endpoints = {"endpoints", parse_endpoints, config_list_format};
 
 /* Accepts the name of an agent in /usr/sbin, an absolute path, or a STONITH plugin. */
-static int parse_fence_agent(const struct config_setting *w, const struct setting_target *to,
+static int parse_fence_agent(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
         const char *plugin = fence_agent_plugin(text);
@@ -43,13 +43,13 @@ static int parse_fence_agent(const struct config_setting *w, const struct settin
                          "absolute path");
                 return -EINVAL;
         }
-        return value_type_text.parse(w, to, text, why, size);
+        return value_type_text.parse(setting, to, text, why, size);
 }
 
-static void format_fence_agent(const struct config_setting *w, const struct setting_target *from,
+static void format_fence_agent(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
 }
 
 const struct value_type value_type_fence_agent = {"a fence agent", parse_fence_agent, format_fence_agent};

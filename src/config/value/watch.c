@@ -12,12 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SETTING_SECOND_FIELD(type, w, to) ((type *)(void *)((char *)(to)->object + (w)->count_offset))
+#define SETTING_SECOND_FIELD(type, setting, to)                                                              \
+        ((type *)(void *)((char *)(to)->object + (setting)->count_offset))
 
 /* Adds one host to a list setting. A host is accepted only if it can be used without quoting in a URL, in a
  * program's argument, and after the '@' in a service reference (WATCH:SERVICE@HOST). */
-static int parse_hosts(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_hosts(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         size_t n = 0;
 
@@ -39,41 +40,43 @@ static int parse_hosts(const struct config_setting *w, const struct setting_targ
                                  : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
+                                      size);
 }
 
 const struct value_type value_type_hosts = {"hosts", parse_hosts, config_list_format};
 
 #define STRING_LIST_MAX 64
 
-static int parse_string_list_item(const struct config_setting *w, const struct setting_target *to,
+static int parse_string_list_item(const struct config_setting *setting, const struct setting_target *to,
                                   const char *text, char *why, size_t size)
 {
-        if (text[0] == '\0' || strlen(text) >= (size_t)w->max) {
-                snprintf(why, size, "is empty or longer than %lld characters", (long long)w->max - 1);
+        if (text[0] == '\0' || strlen(text) >= (size_t)setting->max) {
+                snprintf(why, size, "is empty or longer than %lld characters", (long long)setting->max - 1);
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, STRING_LIST_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, STRING_LIST_MAX, why, size);
 }
 
 const struct value_type value_type_string_list = {"texts", parse_string_list_item, config_list_format};
 
-static int parse_names(const struct config_setting *w, const struct setting_target *to, const char *text,
-                       char *why, size_t size)
+static int parse_names(const struct config_setting *setting, const struct setting_target *to,
+                       const char *text, char *why, size_t size)
 {
         if (!text_is_valid_name(text) || strlen(text) >= NAME_SIZE) {
                 snprintf(why, size, "is not a valid name; use up to %d letters, digits, '.', '_' and '-'",
                          NAME_SIZE - 1);
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
+                                      size);
 }
 
 const struct value_type value_type_names = {"names", parse_names, config_list_format};
 
 /* Stores a reference to a monitored service. validate/watch.c verifies that the service exists, once all
  * watches have been read. */
-static int parse_service_reference(const struct config_setting *w, const struct setting_target *to,
+static int parse_service_reference(const struct config_setting *setting, const struct setting_target *to,
                                    const char *text, char *why, size_t size)
 {
         const char *colon = strchr(text, ':');
@@ -83,41 +86,42 @@ static int parse_service_reference(const struct config_setting *w, const struct 
                          "is not a valid service reference; write WATCH:SERVICE or WATCH:SERVICE@HOST");
                 return -EINVAL;
         }
-        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, STRING_LIST_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, STRING_LIST_MAX, why, size);
 }
 
 const struct value_type value_type_service_refs = {"watched services", parse_service_reference,
                                                    config_list_format};
 
-static int parse_periods(const struct config_setting *w, const struct setting_target *to, const char *text,
-                         char *why, size_t size)
+static int parse_periods(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
 {
-        size_t *count = SETTING_SECOND_FIELD(size_t, w, to);
+        size_t *count = SETTING_SECOND_FIELD(size_t, setting, to);
 
         if (*count == PERIODS_MAX) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
                          PERIODS_MAX);
                 return -EINVAL;
         }
-        int error = period_parse(text, &SETTING_FIELD(struct config_period, w, to)[*count], why, size);
+        int error = period_parse(text, &SETTING_FIELD(struct config_period, setting, to)[*count], why, size);
         *count += error == 0;
         return error;
 }
 
-static void format_periods(const struct config_setting *w, const struct setting_target *from,
+static void format_periods(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
         char text[PERIOD_TEXT_SIZE];
 
-        for (size_t i = 0; i < *SETTING_SECOND_FIELD(size_t, w, from); i++)
-                value_strings_add(to, "%s",
-                                  period_format(&SETTING_FIELD(struct config_period, w, from)[i], text));
+        for (size_t i = 0; i < *SETTING_SECOND_FIELD(size_t, setting, from); i++)
+                value_strings_add(
+                        to, "%s",
+                        period_format(&SETTING_FIELD(struct config_period, setting, from)[i], text));
 }
 
 const struct value_type value_type_periods = {"time periods", parse_periods, format_periods};
 
 /* Parses "leader" or "group NAME". validate/watch.c verifies that the group exists. */
-static int parse_watch_placement(const struct config_setting *w, const struct setting_target *to,
+static int parse_watch_placement(const struct config_setting *setting, const struct setting_target *to,
                                  const char *text, char *why, size_t size)
 {
         struct config_watch *watch = to->object;
@@ -134,7 +138,7 @@ static int parse_watch_placement(const struct config_setting *w, const struct se
         return 0;
 }
 
-static void format_watch_placement(const struct config_setting *w, const struct setting_target *from,
+static void format_watch_placement(const struct config_setting *setting, const struct setting_target *from,
                                    struct value_strings *to)
 {
         const struct config_watch *watch = from->object;
@@ -173,7 +177,7 @@ static int parse_count_and_window(const char *text, long *ret_n, span *ret_windo
         return ret_window->us <= 0 || ret_window->us > 365 * 86400000000LL ? -EINVAL : 0;
 }
 
-static int parse_alert_threshold(const struct config_setting *w, const struct setting_target *to,
+static int parse_alert_threshold(const struct config_setting *setting, const struct setting_target *to,
                                  const char *text, char *why, size_t size)
 {
         struct config_alert *a = to->object;
@@ -212,7 +216,7 @@ static int parse_alert_threshold(const struct config_setting *w, const struct se
         return 0;
 }
 
-static void format_alert_threshold(const struct config_setting *w, const struct setting_target *from,
+static void format_alert_threshold(const struct config_setting *setting, const struct setting_target *from,
                                    struct value_strings *to)
 {
         const struct config_alert *a = from->object;
@@ -231,34 +235,35 @@ static void format_alert_threshold(const struct config_setting *w, const struct 
 const struct value_type value_type_alert_threshold = {"a number or a duration", parse_alert_threshold,
                                                       format_alert_threshold};
 
-/* Parses a rate such as "6 in 10m". Stores the number in the field at `w->offset`, and the duration in the
- * field at `w->count_offset`. */
-static int parse_rate(const struct config_setting *w, const struct setting_target *to, const char *text,
+/* Parses a rate such as "6 in 10m". Stores the number in the field at `setting->offset`, and the duration in the
+ * field at `setting->count_offset`. */
+static int parse_rate(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
         long n;
         span window;
 
         if (parse_count_and_window(text, &n, &window) < 0) {
-                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"", w->default_value);
+                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"",
+                         setting->default_value);
                 return -EINVAL;
         }
-        if (n < 1 || n > w->max) {
-                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)w->max);
+        if (n < 1 || n > setting->max) {
+                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)setting->max);
                 return -EINVAL;
         }
-        *SETTING_FIELD(int, w, to) = (int)n;
-        *SETTING_SECOND_FIELD(span, w, to) = window;
+        *SETTING_FIELD(int, setting, to) = (int)n;
+        *SETTING_SECOND_FIELD(span, setting, to) = window;
         return 0;
 }
 
-static void format_rate(const struct config_setting *w, const struct setting_target *from,
+static void format_rate(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
         char before[24];
 
-        snprintf(before, sizeof(before), "%d in ", *SETTING_FIELD(int, w, from));
-        format_duration_with_prefix(before, *SETTING_SECOND_FIELD(span, w, from), to);
+        snprintf(before, sizeof(before), "%d in ", *SETTING_FIELD(int, setting, from));
+        format_duration_with_prefix(before, *SETTING_SECOND_FIELD(span, setting, from), to);
 }
 
 const struct value_type value_type_rate = {"a rate", parse_rate, format_rate};
@@ -315,40 +320,40 @@ static int validate_mail_address(const char *text, const char *several_is, char 
         return -EINVAL;
 }
 
-static int parse_recipients(const struct config_setting *w, const struct setting_target *to, const char *text,
-                            char *why, size_t size)
+static int parse_recipients(const struct config_setting *setting, const struct setting_target *to,
+                            const char *text, char *why, size_t size)
 {
         return validate_mail_address(text, "use a list, as in {\"a@example.org\", \"b@example.org\"}", why,
                                      size)
                        ? -EINVAL
-                       : value_type_string_list.parse(w, to, text, why, size);
+                       : value_type_string_list.parse(setting, to, text, why, size);
 }
 
-static void format_recipients(const struct config_setting *w, const struct setting_target *from,
+static void format_recipients(const struct config_setting *setting, const struct setting_target *from,
                               struct value_strings *to)
 {
-        value_type_string_list.format(w, from, to);
+        value_type_string_list.format(setting, from, to);
 }
 
 const struct value_type value_type_mail_recipients = {"email addresses", parse_recipients, format_recipients};
 
-static int parse_sender(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
+static int parse_sender(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
 {
         return text[0] && validate_mail_address(text, "specify only one sender", why, size)
                        ? -EINVAL
-                       : value_type_text.parse(w, to, text, why, size);
+                       : value_type_text.parse(setting, to, text, why, size);
 }
 
-static void format_sender(const struct config_setting *w, const struct setting_target *from,
+static void format_sender(const struct config_setting *setting, const struct setting_target *from,
                           struct value_strings *to)
 {
-        value_type_text.format(w, from, to);
+        value_type_text.format(setting, from, to);
 }
 
 const struct value_type value_type_mail_sender = {"an email address", parse_sender, format_sender};
 
-static int parse_mail_server(const struct config_setting *w, const struct setting_target *to,
+static int parse_mail_server(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
         size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) == 0 ? 8 : 0;
@@ -360,13 +365,13 @@ static int parse_mail_server(const struct config_setting *w, const struct settin
         }
         if (config_is_strict() && !url_host_is_valid(text + scheme, why, size))
                 return -EINVAL;
-        return value_type_text.parse(w, to, text, why, size);
+        return value_type_text.parse(setting, to, text, why, size);
 }
 
-static void format_mail_server(const struct config_setting *w, const struct setting_target *from,
+static void format_mail_server(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
 }
 
 const struct value_type value_type_mail_server = {"a mail server", parse_mail_server, format_mail_server};

@@ -390,7 +390,8 @@ void core_watch_view(const struct core *core, struct view *ret_view);
 /* Returns the JSON for `haven checks`. The caller owns the reference. */
 json_t *core_watch_to_json(void *user);
 /* Carries out the commands ack, silence, disable and enable, and answers `reply`. */
-void core_handle_monitoring_command(struct core *core, const struct request *c, struct api_reply *reply);
+void core_handle_monitoring_command(struct core *core, const struct request *request,
+                                    struct api_reply *reply);
 
 /* status/gather_events.c */
 int core_event_collector_open(struct core *core);
@@ -405,7 +406,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n);
 
 /* control/drill.c */
 /* Carries out one step of `haven drill`, and answers `reply`. */
-void core_handle_drill_command(struct core *core, const struct request *c, struct api_reply *reply);
+void core_handle_drill_command(struct core *core, const struct request *request, struct api_reply *reply);
 /* Returns whether a running failover drill (`haven drill`) makes this node ineligible for the group with this
  * ID. */
 bool core_drill_is_running(const struct core *core, uint32_t group);
@@ -418,7 +419,7 @@ void core_drill_update(struct core *core);
 void core_drill_view(const struct core *core, const char *group, struct view_drill *ret_drill);
 
 /* control/restart_resource.c */
-void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply);
+void core_restart_resource(struct core *core, const struct request *request, struct api_reply *reply);
 /* Answers the client that waits for `haven restart GROUP RESOURCE`, if this report from the resource engine
  * shows that the restart has ended. */
 void core_restart_resource_on_report(struct core *core, const struct engine_report *report);
@@ -433,7 +434,7 @@ int64_t core_group_start_time(const struct core *core, int group, int node, stru
 /* group/maintenance.c */
 /* Records who has turned maintenance on or off from this node, and why. The record is replicated to all
  * nodes. */
-void core_maintenance_record_reason(struct core *core, const struct request *c);
+void core_maintenance_record_reason(struct core *core, const struct request *request);
 void core_maintenance_view(const struct core *core, struct view *ret_view);
 
 /* status/key_mismatch.c */
@@ -504,7 +505,7 @@ int core_explain_group(void *user, const char *group, char *text, size_t size);
 
 /* status/lvs.c */
 json_t *core_lvs_to_json(void *user);
-void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply);
+void core_handle_drain_command(struct core *core, const struct request *request, struct api_reply *reply);
 struct alert_record;
 /* Applies the cluster's drains to this node's directors: those for the address that the record `changed` is
  * about, or all if it is NULL. */

@@ -32,23 +32,24 @@ static bool can_freeze_with_lease_gate(const struct core *core)
 static void write_shared_state(struct core *core)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
-        l->term = p->term;
-        l->last_ack_us = p->last_ack.us;
-        l->is_leader = p->is_leader;
-        l->heard = p->heard;
-        l->has_newest_state = p->has_newest_state;
-        atomic_store(&l->core_freezes, can_freeze_with_lease_gate(core));
+        shared->term = p->term;
+        shared->last_ack_us = p->last_ack.us;
+        shared->is_leader = p->is_leader;
+        shared->heard = p->heard;
+        shared->has_newest_state = p->has_newest_state;
+        atomic_store(&shared->core_freezes, can_freeze_with_lease_gate(core));
         for (uint8_t i = 0; i < p->ownership_count; i++) {
-                const struct cluster_ownership *t = &p->ownership[i];
-                struct shared_group *g = shared_group_find_or_add(l, t->group);
+                const struct cluster_ownership *ownership = &p->ownership[i];
+                struct shared_group *g = shared_group_find_or_add(shared, ownership->group);
                 assert(g); /* The shared memory has an entry for every possible group. */
-                g->ownership = t->state;
-                *shared_group_sync_set_request(l, g) = (struct shared_sync_set_request){
-                        t->sync_request.requested, t->sync_request.wait, t->sync_request.serial};
-                memcpy(l->lock[g - l->group], t->lock, sizeof(t->lock));
-                shared_group_mark_epoch_ended(g, t->sealed);
+                g->ownership = ownership->state;
+                *shared_group_sync_set_request(shared, g) = (struct shared_sync_set_request){
+                        ownership->sync_request.requested, ownership->sync_request.wait,
+                        ownership->sync_request.serial};
+                memcpy(shared->lock[g - shared->group], ownership->lock, sizeof(ownership->lock));
+                shared_group_mark_epoch_ended(g, ownership->sealed);
         }
 }
 
@@ -59,8 +60,8 @@ static void write_shared_state(struct core *core)
  * stopped. Such addresses are therefore blocked permanently first. */
 static void propagate_lease_expiry(struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
-        instant before = shared_state_lease_end(l),
+        struct shared_state *shared = core->inherited.shared;
+        instant before = shared_state_lease_end(shared),
                 end = cluster_resource_stop_deadline(cluster_get_shared_state(core->cluster));
 
         if (end.us == before.us)
@@ -68,7 +69,7 @@ static void propagate_lease_expiry(struct core *core)
         bool ended = instant_reached(instant_now(), before);
         for (size_t i = 0; ended && i < core->config->group_count; i++) {
                 enum shared_entry_state state = shared_entry_get_state(
-                        &shared_group_find_or_add(l, core->config->group[i].id)->state);
+                        &shared_group_find_or_add(shared, core->config->group[i].id)->state);
                 if (state == SHARED_ENTRY_RELEASING || state == SHARED_ENTRY_FROZEN)
                         engine_on_lease_expired(core->engine, (int)i);
         }
@@ -93,51 +94,51 @@ static bool is_group_configured(const struct core *core, uint32_t group)
  * with `exclusive = data` is not freed even then, because its resources may run outside haven's cgroup. */
 static bool try_free_removed_group(struct core *core, size_t i)
 {
-        struct shared_state *l = core->inherited.shared;
-        struct shared_group *g = &l->group[i];
+        struct shared_state *shared = core->inherited.shared;
+        struct shared_group *g = &shared->group[i];
 
         if (shared_entry_get_state(&g->state) == SHARED_ENTRY_FREE)
                 return true;
-        if (l->exclusive_data[i] || !instant_reached(instant_now(), shared_state_lease_end(l)) ||
+        if (shared->exclusive_data[i] || !instant_reached(instant_now(), shared_state_lease_end(shared)) ||
             core_has_unconfigured_address(core) ||
-            (l->cgroup_root[0] != '\0' && liveness_cgroup_is_populated(l->cgroup_root)))
+            (shared->cgroup_root[0] != '\0' && liveness_cgroup_is_populated(shared->cgroup_root)))
                 return false;
         return shared_group_mark_free(g);
 }
 
 static void read_shared_state(struct core *core, struct cluster_shared_state *ret_shared)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
         struct cluster_shared_state *p = ret_shared;
 
         memset(p, 0, sizeof(*p));
-        p->term = l->term;
-        p->last_ack = (instant){l->last_ack_us};
-        p->is_leader = l->is_leader;
-        p->heard = l->heard;
-        p->has_newest_state = l->has_newest_state;
-        p->lease_end = shared_state_lease_end(l);
-        p->detached = shared_state_is_detached(l);
+        p->term = shared->term;
+        p->last_ack = (instant){shared->last_ack_us};
+        p->is_leader = shared->is_leader;
+        p->heard = shared->heard;
+        p->has_newest_state = shared->has_newest_state;
+        p->lease_end = shared_state_lease_end(shared);
+        p->detached = shared_state_is_detached(shared);
         for (size_t i = 0; i < GROUPS_MAX; i++) {
-                struct shared_group *g = &l->group[i];
+                struct shared_group *g = &shared->group[i];
                 if (g->group == 0)
                         continue;
-                struct cluster_ownership *t = &p->ownership[p->ownership_count++];
+                struct cluster_ownership *ownership = &p->ownership[p->ownership_count++];
                 /* A frozen group can be resumed only by the haven-core that froze it. That process has
                  * exited, so stop the group. */
                 if (shared_entry_get_state(&g->state) == SHARED_ENTRY_FROZEN)
                         shared_group_begin_release(g);
                 bool gone = !is_group_configured(core, g->group) && try_free_removed_group(core, i);
                 bool releasing = shared_entry_get_state(&g->state) == SHARED_ENTRY_RELEASING;
-                t->group = g->group;
-                t->state = gone        ? OWNERSHIP_NONE
-                           : releasing ? OWNERSHIP_STOPPING
-                                       : (enum ownership_state)g->ownership;
-                t->epoch = (struct epoch){.term = g->epoch_term, .n = g->epoch_n};
-                t->sealed = shared_group_last_ended_epoch(g);
-                text_copy(t->lock, sizeof(t->lock), l->lock[i]);
-                const struct shared_sync_set_request *k = shared_group_sync_set_request(l, g);
-                t->sync_request = (struct sync_set_request){
+                ownership->group = g->group;
+                ownership->state = gone        ? OWNERSHIP_NONE
+                                   : releasing ? OWNERSHIP_STOPPING
+                                               : (enum ownership_state)g->ownership;
+                ownership->epoch = (struct epoch){.term = g->epoch_term, .n = g->epoch_n};
+                ownership->sealed = shared_group_last_ended_epoch(g);
+                text_copy(ownership->lock, sizeof(ownership->lock), shared->lock[i]);
+                const struct shared_sync_set_request *k = shared_group_sync_set_request(shared, g);
+                ownership->sync_request = (struct sync_set_request){
                         .requested = k->requested, .wait = k->wait, .serial = k->serial};
         }
 }
@@ -323,12 +324,12 @@ void core_dispatch_event(struct core *core, const struct cluster_event *event)
 
 void core_init_cluster(struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
-        struct cluster_start_params start = {.incarnation = {.boot = l->boot, .core = l->core}};
+        struct shared_state *shared = core->inherited.shared;
+        struct cluster_start_params start = {.incarnation = {.boot = shared->boot, .core = shared->core}};
 
         core_load_state(core, &start);
         core->bootstrapping = start.state_valid && start.state.document.version.n == 0;
-        start.first_core = l->core == 1;
+        start.first_core = shared->core == 1;
         read_shared_state(core, &start.shared);
         /* Pass the expiry time of the previous haven-core's lease to the resource engine before any running
          * group is adopted. Resources that the previous haven-core left in the kernel must not stay active

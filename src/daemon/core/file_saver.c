@@ -29,88 +29,88 @@ struct file_saver {
 
 static void write_in_worker(void *user)
 {
-        struct file_saver *k = user;
+        struct file_saver *saver = user;
 
-        k->error = file_replace(k->path, k->bytes, k->n, 0600);
+        saver->error = file_replace(saver->path, saver->bytes, saver->n, 0600);
 }
 
-static bool encode_contents(struct file_saver *k)
+static bool encode_contents(struct file_saver *saver)
 {
-        int error = k->encode(k->user, &k->bytes, &k->n);
+        int error = saver->encode(saver->user, &saver->bytes, &saver->n);
 
         if (error == 0)
-                k->changed = false;
+                saver->changed = false;
         return error == 0;
 }
 
-static void start_write_if_dirty(struct file_saver *k)
+static void start_write_if_dirty(struct file_saver *saver)
 {
-        if (!worker_is_busy(k->worker) && k->changed && encode_contents(k))
-                worker_request_run(k->worker);
+        if (!worker_is_busy(saver->worker) && saver->changed && encode_contents(saver))
+                worker_request_run(saver->worker);
 }
 
-static void finish_write(struct file_saver *k)
+static void finish_write(struct file_saver *saver)
 {
-        free(k->bytes);
-        k->bytes = NULL;
-        if (k->error != k->logged_error && k->error != 0)
+        free(saver->bytes);
+        saver->bytes = NULL;
+        if (saver->error != saver->logged_error && saver->error != 0)
                 log_error(
                         "cannot write %s: %s; its contents are kept in memory only; check that the directory is writable and has free space",
-                        k->path, strerror(-k->error));
-        k->logged_error = k->error;
+                        saver->path, strerror(-saver->error));
+        saver->logged_error = saver->error;
 }
 
 static void on_write_done(void *user)
 {
-        struct file_saver *k = user;
+        struct file_saver *saver = user;
 
-        finish_write(k);
-        start_write_if_dirty(k);
+        finish_write(saver);
+        start_write_if_dirty(saver);
 }
 
 int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *bytes, void *user,
                    struct file_saver **ret_keeper)
 {
-        struct file_saver *k = calloc(1, sizeof(*k));
+        struct file_saver *saver = calloc(1, sizeof(*saver));
         int error;
 
-        if (!k)
+        if (!saver)
                 return -ENOMEM;
-        k->encode = bytes;
-        k->user = user;
-        error = text_copy(k->path, sizeof(k->path), path) ? 0 : -ENAMETOOLONG;
+        saver->encode = bytes;
+        saver->user = user;
+        error = text_copy(saver->path, sizeof(saver->path), path) ? 0 : -ENAMETOOLONG;
         if (!error)
                 error = worker_new(&(struct worker_setup){.loop = loop,
                                                           .policy = SCHED_OTHER,
                                                           .work = write_in_worker,
                                                           .on_done = on_write_done,
-                                                          .user = k},
-                                   &k->worker);
+                                                          .user = saver},
+                                   &saver->worker);
         if (error) {
-                free(k);
+                free(saver);
                 return error;
         }
-        *ret_keeper = k;
+        *ret_keeper = saver;
         return 0;
 }
 
-void file_saver_mark_dirty(struct file_saver *k)
+void file_saver_mark_dirty(struct file_saver *saver)
 {
-        k->changed = true;
-        start_write_if_dirty(k);
+        saver->changed = true;
+        start_write_if_dirty(saver);
 }
 
-void file_saver_free(struct file_saver *k)
+void file_saver_free(struct file_saver *saver)
 {
-        if (!k)
+        if (!saver)
                 return;
-        if (!worker_free(k->worker)) {
-                k->changed = true;
-                free(k->bytes);
+        if (!worker_free(saver->worker)) {
+                saver->changed = true;
+                free(saver->bytes);
         }
-        if (k->changed && encode_contents(k)) {
-                write_in_worker(k);
-                finish_write(k);
+        if (saver->changed && encode_contents(saver)) {
+                write_in_worker(saver);
+                finish_write(saver);
         }
-        free(k);
+        free(saver);
 }

@@ -17,7 +17,7 @@ int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *byte
                    struct file_saver **ret_keeper);
 /* Reports that the data has changed. The file is written immediately, or after the write that is in
  * progress. */
-void file_saver_mark_dirty(struct file_saver *k);
+void file_saver_mark_dirty(struct file_saver *saver);
 /* Waits for the write in progress, writes any later changes synchronously, and frees the file_saver. The
  * event loop must run once more afterwards. */
-void file_saver_free(struct file_saver *k);
+void file_saver_free(struct file_saver *saver);

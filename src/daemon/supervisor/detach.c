@@ -193,12 +193,12 @@ static int reopen_fd_from_holder_process(const struct detach_record *r, int numb
 
 /* Returns whether the shared memory state is still valid: neither another havend nor `haven init` has run
  * here since the node detached. */
-static bool is_shared_state_current(const struct supervisor *s, struct shared_state *l)
+static bool is_shared_state_current(const struct supervisor *s, struct shared_state *shared)
 {
         uint64_t boot;
 
-        return state_read_boot_count(s->options.state_dir, &boot) == 0 && boot == l->boot &&
-               shared_state_is_detached(l);
+        return state_read_boot_count(s->options.state_dir, &boot) == 0 && boot == shared->boot &&
+               shared_state_is_detached(shared);
 }
 
 /* Maps the shared memory that haven-detached has kept open since `haven detach`. Returns 0 or a negative

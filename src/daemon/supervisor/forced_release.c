@@ -36,14 +36,14 @@
 /* Removes from the kernel the virtual IPs that shared memory marks as being released. If `all` is true, also
  * removes those that are still marked as held. Adds the number of removed addresses to *removed. Returns the
  * number that could not be removed. */
-static unsigned remove_addresses(struct shared_state *l, bool all, unsigned *removed)
+static unsigned remove_addresses(struct shared_state *shared, bool all, unsigned *removed)
 {
         char text[IP_TEXT_SIZE];
         struct vip_remover removal = {0};
         unsigned left = 0;
 
-        for (size_t i = shared_address_capacity(l); i > 0; i--) {
-                struct shared_address *a = shared_address_at(l, i - 1);
+        for (size_t i = shared_address_capacity(shared); i > 0; i--) {
+                struct shared_address *a = shared_address_at(shared, i - 1);
                 if (all)
                         shared_address_begin_release(a);
                 if (shared_entry_get_state(&a->state) != SHARED_ENTRY_RELEASING)
@@ -62,21 +62,21 @@ static unsigned remove_addresses(struct shared_state *l, bool all, unsigned *rem
         return left;
 }
 
-static unsigned count_remaining_addresses(struct shared_state *l)
+static unsigned count_remaining_addresses(struct shared_state *shared)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; i < shared_address_capacity(l); i++)
-                n += shared_entry_get_state(&shared_address_at(l, i)->state) != SHARED_ENTRY_FREE;
+        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+                n += shared_entry_get_state(&shared_address_at(shared, i)->state) != SHARED_ENTRY_FREE;
         return n;
 }
 
-static unsigned count_groups_in_state(struct shared_state *l, enum shared_entry_state state)
+static unsigned count_groups_in_state(struct shared_state *shared, enum shared_entry_state state)
 {
         unsigned n = 0;
 
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                n += shared_entry_get_state(&l->group[i].state) == state;
+                n += shared_entry_get_state(&shared->group[i].state) == state;
         return n;
 }
 
@@ -126,8 +126,8 @@ static bool has_core_failed_during_release(struct supervisor *s, instant now)
 
 void supervisor_force_release(struct supervisor *s, const char *why)
 {
-        struct shared_state *l = s->shared;
-        unsigned groups = GROUPS_MAX - count_groups_in_state(l, SHARED_ENTRY_FREE), removed = 0;
+        struct shared_state *shared = s->shared;
+        unsigned groups = GROUPS_MAX - count_groups_in_state(shared, SHARED_ENTRY_FREE), removed = 0;
         pid_t core = s->core;
 
         /* Kill haven-core first. If it resumed later, it could complete an action that it had begun before it
@@ -135,13 +135,13 @@ void supervisor_force_release(struct supervisor *s, const char *why)
         if (core)
                 kill(core, SIGKILL);
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                shared_group_begin_release(&l->group[i]);
-        unsigned left = remove_addresses(l, true, &removed);
-        int error = l->cgroup_root[0] != '\0' ? cgroup_kill(l->cgroup_root) : 0;
+                shared_group_begin_release(&shared->group[i]);
+        unsigned left = remove_addresses(shared, true, &removed);
+        int error = shared->cgroup_root[0] != '\0' ? cgroup_kill(shared->cgroup_root) : 0;
         s->killing = true;
         s->kill_deadline = instant_add(instant_now(), KILL_WAIT_TIMEOUT);
         supervisor_kill_leftover_processes(s, instant_now());
-        atomic_fetch_add(&l->forced_releases, 1);
+        atomic_fetch_add(&shared->forced_releases, 1);
         vip_remove_orphaned_routes(); /* Last, because it is slow with a large routing table. */
         log_error("released by the supervisor: %s; havend stopped %u group%s by force: %u address%s "
                   "removed, %u remaining, processes killed%s%s",
@@ -150,13 +150,14 @@ void supervisor_force_release(struct supervisor *s, const char *why)
         if (error)
                 log_error(
                         "cgroup %s: cannot kill its processes: %s; services might still be running on this node, so stop them manually",
-                        l->cgroup_root, strerror(-error));
+                        shared->cgroup_root, strerror(-error));
 }
 
-static bool holds_exclusive_data(struct shared_state *l)
+static bool holds_exclusive_data(struct shared_state *shared)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->exclusive_data[i] && shared_entry_get_state(&l->group[i].state) == SHARED_ENTRY_HELD)
+                if (shared->exclusive_data[i] &&
+                    shared_entry_get_state(&shared->group[i].state) == SHARED_ENTRY_HELD)
                         return true;
         return false;
 }
@@ -181,15 +182,15 @@ static instant get_release_deadline(struct supervisor *s, instant lease_end, ins
 
 void supervisor_enforce_lease(struct supervisor *s, instant now)
 {
-        struct shared_state *l = s->shared;
+        struct shared_state *shared = s->shared;
         char why[128], late[DURATION_TEXT_SIZE];
-        bool held = shared_state_has_held_entry(l);
+        bool held = shared_state_has_held_entry(shared);
         unsigned removed = 0;
 
         s->lease_due = INSTANT_NEVER;
         if (!supervisor_has_active_resources(s))
                 return;
-        instant lease_end = shared_state_lease_end(l), due = get_release_deadline(s, lease_end, now);
+        instant lease_end = shared_state_lease_end(shared), due = get_release_deadline(s, lease_end, now);
         if (!instant_reached(now, due)) {
                 s->lease_due = due;
                 return;
@@ -203,7 +204,7 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
                                    : "exited while releasing its resources");
                 supervisor_force_release(s, why);
         } else {
-                remove_addresses(l, false, &removed);
+                remove_addresses(shared, false, &removed);
                 if (removed) {
                         vip_remove_orphaned_routes();
                         log_warning(
@@ -211,7 +212,7 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
                                 removed);
                 }
         }
-        if (count_remaining_addresses(l) > 0 || is_group_release_unfinished(s))
+        if (count_remaining_addresses(shared) > 0 || is_group_release_unfinished(s))
                 s->lease_due = instant_add(now, RECHECK_INTERVAL);
 }
 

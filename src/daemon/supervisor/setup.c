@@ -123,10 +123,10 @@ static int open_descriptors(struct supervisor *s)
 
 static void cgroup_setup(struct supervisor *s)
 {
-        struct shared_state *l = s->shared;
+        struct shared_state *shared = s->shared;
         bool leftovers;
-        int error =
-                cgroup_create_root(s->options.run_dir, l->cgroup_root, sizeof(l->cgroup_root), &leftovers);
+        int error = cgroup_create_root(s->options.run_dir, shared->cgroup_root, sizeof(shared->cgroup_root),
+                                       &leftovers);
 
         if (leftovers)
                 log_warning("cgroup: killed processes that an earlier havend had left running");

@@ -43,39 +43,40 @@ static span keepalive_interval(const struct supervisor *s)
 
 /* Returns whether the node still has a resource that must never be active on two nodes: a group with
  * exclusive data, or an address. Resources that are being released count too. */
-static bool holds_exclusive_resource(struct shared_state *l)
+static bool holds_exclusive_resource(struct shared_state *shared)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->exclusive_data[i] && shared_entry_get_state(&l->group[i].state) != SHARED_ENTRY_FREE)
+                if (shared->exclusive_data[i] &&
+                    shared_entry_get_state(&shared->group[i].state) != SHARED_ENTRY_FREE)
                         return true;
-        for (size_t i = 0; i < shared_address_capacity(l); i++)
-                if (shared_entry_get_state(&shared_address_at(l, i)->state) != SHARED_ENTRY_FREE)
+        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+                if (shared_entry_get_state(&shared_address_at(shared, i)->state) != SHARED_ENTRY_FREE)
                         return true;
         return false;
 }
 
 static bool may_send_keepalive(const struct supervisor *s, instant now)
 {
-        struct shared_state *l = s->shared;
+        struct shared_state *shared = s->shared;
 
-        return !atomic_load(&l->reset_wanted) &&
-               (instant_before(now, shared_state_lease_end(l)) || !holds_exclusive_resource(l));
+        return !atomic_load(&shared->reset_wanted) &&
+               (instant_before(now, shared_state_lease_end(shared)) || !holds_exclusive_resource(shared));
 }
 
 static void handle_device_error(struct supervisor *s, const char *what, int error, instant now)
 {
-        struct shared_state *l = s->shared;
+        struct shared_state *shared = s->shared;
 
-        if (atomic_load(&l->watchdog_state) != -error)
+        if (atomic_load(&shared->watchdog_state) != -error)
                 log_error(
-                        "watchdog %s: %s: %s%s; retrying every 10 s", l->watchdog_device, what,
+                        "watchdog %s: %s: %s%s; retrying every 10 s", shared->watchdog_device, what,
                         strerror(error),
                         error == EBUSY
                                 ? " (another program is using it; if that program is systemd, set RuntimeWatchdogSec=0)"
                         : error == ENOENT
                                 ? " (load the kernel module for the hardware watchdog, or the module softdog)"
                                 : "");
-        atomic_store(&l->watchdog_state, -error);
+        atomic_store(&shared->watchdog_state, -error);
         s->watchdog_due = instant_add(now, OPEN_RETRY_INTERVAL);
         if (s->watchdog != -1)
                 close(s->watchdog);
@@ -144,7 +145,7 @@ static void abort_arming(struct supervisor *s, const char *what, int error, inst
         handle_device_error(s, what, error, now);
 }
 
-static void log_armed(const struct shared_state *l, enum watchdog_close_behavior closing)
+static void log_armed(const struct shared_state *shared, enum watchdog_close_behavior closing)
 {
         static const char *const then[] = {
                 [WATCHDOG_NOWAYOUT] =
@@ -156,16 +157,16 @@ static void log_armed(const struct shared_state *l, enum watchdog_close_behavior
         };
 
         log_info("watchdog %s: armed (%s); it resets this machine after %u s without a keepalive%s",
-                 l->watchdog_device, l->watchdog_identity, l->watchdog_armed_s, then[closing]);
+                 shared->watchdog_device, shared->watchdog_identity, shared->watchdog_armed_s, then[closing]);
 }
 
 static void arm_watchdog(struct supervisor *s, instant now)
 {
-        struct shared_state *l = s->shared;
+        struct shared_state *shared = s->shared;
         struct watchdog_info info;
-        int timeout = (int)l->watchdog_timeout_s;
+        int timeout = (int)shared->watchdog_timeout_s;
 
-        s->watchdog = open(l->watchdog_device, O_WRONLY | O_CLOEXEC);
+        s->watchdog = open(shared->watchdog_device, O_WRONLY | O_CLOEXEC);
         if (s->watchdog == -1) {
                 handle_device_error(s, "cannot open it", errno, now);
                 return;
@@ -181,14 +182,14 @@ static void arm_watchdog(struct supervisor *s, instant now)
                 return;
         }
         enum watchdog_close_behavior closing = query_close_behavior(s->watchdog, &info);
-        text_copy(l->watchdog_identity, sizeof(l->watchdog_identity), (const char *)info.identity);
+        text_copy(shared->watchdog_identity, sizeof(shared->watchdog_identity), (const char *)info.identity);
         s->shared->watchdog_disarms = closing != WATCHDOG_NOWAYOUT;
-        l->watchdog_armed_s = (uint32_t)timeout;
+        shared->watchdog_armed_s = (uint32_t)timeout;
         s->last_keepalive = now;
         s->watchdog_due = instant_add(now, keepalive_interval(s));
-        atomic_store(&l->watchdog_state,
+        atomic_store(&shared->watchdog_state,
                      closing == WATCHDOG_DISARMS_ON_CLOSE ? WATCHDOG_STATE_UNRELIABLE : WATCHDOG_STATE_ARMED);
-        log_armed(l, closing);
+        log_armed(shared, closing);
 }
 
 void watchdog_resume(struct supervisor *s, instant now)
@@ -275,14 +276,14 @@ static void reset_machine(struct supervisor *s)
 
 void watchdog_update(struct supervisor *s, instant now)
 {
-        struct shared_state *l = s->shared;
+        struct shared_state *shared = s->shared;
 
-        if (atomic_load(&l->reset_wanted) && !s->reset_begun) {
+        if (atomic_load(&shared->reset_wanted) && !s->reset_begun) {
                 s->reset_begun = true;
                 s->reset_at = instant_add(now, RESET_DELAY);
                 log_error(
                         "%s",
-                        atomic_load(&l->reset_wanted) == RESET_REASON_POISON_PILL
+                        atomic_load(&shared->reset_wanted) == RESET_REASON_POISON_PILL
                                 ? "another node requested a reset of this machine (poison pill)"
                                 : "a group failed to stop; this machine will be reset, because the group has the setting 'on-stop-failure = reset'");
         }
@@ -292,7 +293,7 @@ void watchdog_update(struct supervisor *s, instant now)
                 else
                         reset_machine(s);
         }
-        if (!atomic_load(&l->watchdog_wanted) || !instant_reached(now, s->watchdog_due))
+        if (!atomic_load(&shared->watchdog_wanted) || !instant_reached(now, s->watchdog_due))
                 return;
         if (s->watchdog == -1 && may_send_keepalive(s, now))
                 arm_watchdog(s, now);

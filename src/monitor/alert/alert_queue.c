@@ -24,13 +24,13 @@
 
 /* Returns the timestamp for a new notification. The timestamps of one node keep increasing even if its clock
  * is set back by less than CLOCK_SETBACK_TOLERANCE_US. */
-static int64_t next_timestamp_us(struct alert_queue *d)
+static int64_t next_timestamp_us(struct alert_queue *queue)
 {
         int64_t now = instant_wall_clock_us();
 
-        if (now <= d->newest_us && d->newest_us - now < CLOCK_SETBACK_TOLERANCE_US)
-                now = d->newest_us + 1;
-        d->newest_us = now;
+        if (now <= queue->newest_us && queue->newest_us - now < CLOCK_SETBACK_TOLERANCE_US)
+                now = queue->newest_us + 1;
+        queue->newest_us = now;
         return now;
 }
 
@@ -39,40 +39,40 @@ static uint32_t wall_clock_seconds(void)
         return (uint32_t)(instant_wall_clock_us() / 1000000);
 }
 
-const struct config_alert *alert_queue_find_alert(const struct alert_queue *d, const char *name)
+const struct config_alert *alert_queue_find_alert(const struct alert_queue *queue, const char *name)
 {
-        for (size_t i = 0; i < d->config->alert_count; i++)
-                if (strcmp(d->config->alert[i].name, name) == 0)
-                        return &d->config->alert[i];
+        for (size_t i = 0; i < queue->config->alert_count; i++)
+                if (strcmp(queue->config->alert[i].name, name) == 0)
+                        return &queue->config->alert[i];
         return NULL;
 }
 
-static struct alert_destination *find_or_add_destination(struct alert_queue *d, const char *name,
+static struct alert_destination *find_or_add_destination(struct alert_queue *queue, const char *name,
                                                          const char *only)
 {
-        struct alert_destination *t = d->destinations;
+        struct alert_destination *dest = queue->destinations;
 
-        while (t != NULL && (strcmp(t->name, name) != 0 || strcmp(t->recipient, only) != 0))
-                t = t->next;
-        if (t != NULL)
-                return t;
-        t = calloc(1, sizeof(*t));
-        if (t == NULL)
+        while (dest != NULL && (strcmp(dest->name, name) != 0 || strcmp(dest->recipient, only) != 0))
+                dest = dest->next;
+        if (dest != NULL)
+                return dest;
+        dest = calloc(1, sizeof(*dest));
+        if (dest == NULL)
                 return NULL;
-        t->queue = d;
-        text_copy(t->name, sizeof(t->name), name);
-        text_copy(t->recipient, sizeof(t->recipient), only);
-        t->next = d->destinations;
-        d->destinations = t;
-        return t;
+        dest->queue = queue;
+        text_copy(dest->name, sizeof(dest->name), name);
+        text_copy(dest->recipient, sizeof(dest->recipient), only);
+        dest->next = queue->destinations;
+        queue->destinations = dest;
+        return dest;
 }
 
 /* --- Pending notifications --- */
 
-static void record_dropped_notification(struct alert_destination *t)
+static void record_dropped_notification(struct alert_destination *dest)
 {
-        t->dropped++;
-        t->dropped_at = instant_now();
+        dest->dropped++;
+        dest->dropped_at = instant_now();
 }
 
 static bool read_notification(const struct alert_record *r, struct notification *ret_notice)
@@ -81,33 +81,33 @@ static bool read_notification(const struct alert_record *r, struct notification 
 }
 
 /* Returns true if this node is responsible for delivering the notification. */
-static bool should_deliver_locally(const struct alert_queue *d, const struct alert_record *r)
+static bool should_deliver_locally(const struct alert_queue *queue, const struct alert_record *r)
 {
-        switch (d->role) {
+        switch (queue->role) {
         case ALERT_QUEUE_STANDBY: return false;
         case ALERT_QUEUE_LEADER: return true;
         case ALERT_QUEUE_LEADERLESS:
-                return r->from_peer == -1 && !alert_state_any_peer_has_record(d->alert_state, r);
+                return r->from_peer == -1 && !alert_state_any_peer_has_record(queue->alert_state, r);
         }
         return false;
 }
 
-/* Fills `list` with the pending notifications for the destination `t` that this node must deliver, the most
+/* Fills `list` with the pending notifications for the destination `dest` that this node must deliver, the most
  * urgent first. Returns their number. */
-static size_t collect_pending_notifications(const struct alert_destination *t,
+static size_t collect_pending_notifications(const struct alert_destination *dest,
                                             struct alert_pending list[static ALERT_QUEUE_CAPACITY])
 {
-        const struct alert_queue *d = t->queue;
+        const struct alert_queue *queue = dest->queue;
         const struct alert_record *r;
         size_t count = 0;
 
         for (uint64_t from = 0;
-             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1) {
                 struct notification n;
 
-                if (read_notification(r, &n) && strcmp(n.alert, t->name) == 0 &&
-                    strcmp(n.recipient, t->recipient) == 0 && should_deliver_locally(d, r) &&
+                if (read_notification(r, &n) && strcmp(n.alert, dest->name) == 0 &&
+                    strcmp(n.recipient, dest->recipient) == 0 && should_deliver_locally(queue, r) &&
                     count < ALERT_QUEUE_CAPACITY)
                         list[count++] = alert_pending_from_notification(r->key, &n);
         }
@@ -117,13 +117,13 @@ static size_t collect_pending_notifications(const struct alert_destination *t,
 
 /* Drops the least important notification to make room for another. Retries for a single mail recipient are
  * dropped first, then old informational notifications, then the oldest failure. */
-static void drop_least_important_notification(struct alert_queue *d)
+static void drop_least_important_notification(struct alert_queue *queue)
 {
         const struct alert_record *r, *victim = NULL;
         struct notification n, drop = {0};
 
         for (uint64_t from = 0;
-             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1)
                 if (read_notification(r, &n) &&
                     (victim == NULL || notification_has_lower_priority(&n, &drop))) {
@@ -136,38 +136,39 @@ static void drop_least_important_notification(struct alert_queue *d)
                 "alert %s: the queue of undelivered alerts is full (%d messages), so one alert%s%s was dropped. The dropped alert was \"%s %s: %s\"",
                 drop.alert, ALERT_QUEUE_CAPACITY, drop.recipient[0] ? " for " : "", drop.recipient,
                 config_alert_event_name(drop.event), drop.subject, drop.text);
-        struct alert_destination *t = find_or_add_destination(d, drop.alert, "");
-        if (t != NULL)
-                record_dropped_notification(t);
-        alert_state_erase(d->alert_state, victim->key, wall_clock_seconds());
+        struct alert_destination *dest = find_or_add_destination(queue, drop.alert, "");
+        if (dest != NULL)
+                record_dropped_notification(dest);
+        alert_state_erase(queue->alert_state, victim->key, wall_clock_seconds());
 }
 
-void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *kind, const char *subject,
+void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
                      const char *text, const char *id)
 {
-        const struct config_alert *a = &d->config->alert[alert];
-        struct notification n = {.event = on, .wall_us = next_timestamp_us(d)};
+        const struct config_alert *a = &queue->config->alert[alert];
+        struct notification n = {.event = on, .wall_us = next_timestamp_us(queue)};
         uint8_t bytes[NOTIFICATION_RECORD_MAX];
         uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id);
 
-        if (alert_state_get(d->alert_state, key) != NULL || alert_state_is_erased(d->alert_state, key))
+        if (alert_state_get(queue->alert_state, key) != NULL ||
+            alert_state_is_erased(queue->alert_state, key))
                 return;
         text_copy(n.alert, sizeof(n.alert), a->name);
         text_copy(n.kind, sizeof(n.kind), kind);
         text_copy(n.subject, sizeof(n.subject), subject);
         text_copy(n.text, sizeof(n.text), text);
         text_sanitize(n.text);
-        text_copy(n.node, sizeof(n.node), d->config->node[d->self].name);
-        if (alert_state_count(d->alert_state, ALERT_RECORD_NOTIFICATION) >= ALERT_QUEUE_CAPACITY)
-                drop_least_important_notification(d);
-        int error = alert_state_put(d->alert_state, key, ALERT_RECORD_NOTIFICATION, bytes,
+        text_copy(n.node, sizeof(n.node), queue->config->node[queue->self].name);
+        if (alert_state_count(queue->alert_state, ALERT_RECORD_NOTIFICATION) >= ALERT_QUEUE_CAPACITY)
+                drop_least_important_notification(queue);
+        int error = alert_state_put(queue->alert_state, key, ALERT_RECORD_NOTIFICATION, bytes,
                                     notification_encode(&n, bytes), wall_clock_seconds());
         if (error != 0)
                 log_error(
                         "alert %s: cannot queue an alert (%s), so it will not be delivered. The lost alert was \"%s %s: %s\"",
                         a->name, strerror(-error), config_alert_event_name(on), subject, text);
-        d->hooks.on_change(d->hooks.user);
-        alert_queue_deliver_due(d);
+        queue->hooks.on_change(queue->hooks.user);
+        alert_queue_deliver_due(queue);
 }
 
 /* Returns true if the alert's `for` setting selects `subject`. The name of a watch also selects the
@@ -182,13 +183,13 @@ static bool alert_matches_subject(const struct config_alert *a, const char *subj
         return a->subjects == NULL;
 }
 
-static void notify(struct alert_queue *d, bool defaults, unsigned on, const char *kind, const char *subject,
-                   const char *text, const char *id)
+static void notify(struct alert_queue *queue, bool defaults, unsigned on, const char *kind,
+                   const char *subject, const char *text, const char *id)
 {
         char own[160];
 
-        for (int i = 0; i < (int)d->config->alert_count; i++) {
-                const struct config_alert *a = &d->config->alert[i];
+        for (int i = 0; i < (int)queue->config->alert_count; i++) {
+                const struct config_alert *a = &queue->config->alert[i];
 
                 /* Skip escalation alerts (setting `unacknowledged`), which fire only when nobody has
                  * acknowledged a failure for some time. Events about nodes and groups are not ongoing
@@ -199,33 +200,34 @@ static void notify(struct alert_queue *d, bool defaults, unsigned on, const char
                 if (id != NULL)
                         snprintf(own, sizeof(own), "%s %s", a->name, id);
                 else
-                        snprintf(own, sizeof(own), "%s %s %lld.%u", a->name, d->config->node[d->self].name,
-                                 (long long)instant_wall_clock_us(), ++d->counter);
-                alert_queue_add(d, i, on, kind, subject, text, own);
+                        snprintf(own, sizeof(own), "%s %s %lld.%u", a->name,
+                                 queue->config->node[queue->self].name, (long long)instant_wall_clock_us(),
+                                 ++queue->counter);
+                alert_queue_add(queue, i, on, kind, subject, text, own);
         }
 }
 
-void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
-                                    const char *text, const char *id)
+void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
+                                    const char *subject, const char *text, const char *id)
 {
-        notify(d, false, on, kind, subject, text, id);
+        notify(queue, false, on, kind, subject, text, id);
 }
 
-void alert_queue_notify_defaults(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
-                                 const char *text)
+void alert_queue_notify_defaults(struct alert_queue *queue, unsigned on, const char *kind,
+                                 const char *subject, const char *text)
 {
-        notify(d, true, on, kind, subject, text, NULL);
+        notify(queue, true, on, kind, subject, text, NULL);
 }
 
 /* --- Delivery --- */
 
-static void schedule_delivery(struct alert_queue *d, span after);
+static void schedule_delivery(struct alert_queue *queue, span after);
 
 /* Returns the times of the alert's recent deliveries by any node. */
-static struct delivery_history read_delivery_history(const struct alert_queue *d, const char *alert)
+static struct delivery_history read_delivery_history(const struct alert_queue *queue, const char *alert)
 {
         const struct alert_record *r =
-                alert_state_get(d->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, alert));
+                alert_state_get(queue->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, alert));
         struct delivery_history s = {0};
 
         if (r != NULL)
@@ -236,63 +238,64 @@ static struct delivery_history read_delivery_history(const struct alert_queue *d
 /* Informational notifications (for which `changed` is true) may use only three quarters of the messages that
  * the rate limit (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a
  * large cluster produces at startup could delay the report of a node failure shortly afterwards. */
-span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool changed)
+span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a, bool changed)
 {
-        const struct delivery_history s = read_delivery_history(d, a->name);
+        const struct delivery_history s = read_delivery_history(queue, a->name);
 
         return delivery_history_wait_time(&s, changed ? a->most - a->most / 4 : a->most, a->most_window,
                                           instant_wall_clock_us());
 }
 
-static void record_delivery(struct alert_destination *t)
+static void record_delivery(struct alert_destination *dest)
 {
-        struct alert_queue *d = t->queue;
-        const struct config_alert *a = alert_queue_find_alert(d, t->name);
-        struct delivery_history s = read_delivery_history(d, t->name);
+        struct alert_queue *queue = dest->queue;
+        const struct config_alert *a = alert_queue_find_alert(queue, dest->name);
+        struct delivery_history s = read_delivery_history(queue, dest->name);
         uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
 
         if (a == NULL)
                 return;
         delivery_history_add(&s, instant_wall_clock_us(), a->most_window);
-        alert_state_put(d->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, t->name),
+        alert_state_put(queue->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, dest->name),
                         ALERT_RECORD_DELIVERY_HISTORY, bytes, delivery_history_encode(&s, bytes),
                         wall_clock_seconds());
 }
 
-static void handle_temporary_failure(struct alert_destination *t, const char *why)
+static void handle_temporary_failure(struct alert_destination *dest, const char *why)
 {
-        struct alert_queue *d = t->queue;
+        struct alert_queue *queue = dest->queue;
         char text[DELIVERY_REASON_SIZE + 96], wait[DURATION_TEXT_SIZE];
 
-        t->retry_delay = t->retry_delay.us == 0 ? d->first_retry_delay
-                                                : span_min(span_multiply(t->retry_delay, 2), RETRY_DELAY_MAX);
-        t->retry_at = instant_add(instant_now(), t->retry_delay);
+        dest->retry_delay = dest->retry_delay.us == 0
+                                    ? queue->first_retry_delay
+                                    : span_min(span_multiply(dest->retry_delay, 2), RETRY_DELAY_MAX);
+        dest->retry_at = instant_add(instant_now(), dest->retry_delay);
         snprintf(text, sizeof(text), "%s; not delivered, retrying in %s", why,
-                 duration_format(t->retry_delay, wait));
-        if (strcmp(t->last_error, why) != 0)
-                d->hooks.on_delivery_event(d->hooks.user, t->name, text);
+                 duration_format(dest->retry_delay, wait));
+        if (strcmp(dest->last_error, why) != 0)
+                queue->hooks.on_delivery_event(queue->hooks.user, dest->name, text);
         else
-                log_info("alert %s: %s", t->name, text);
-        text_copy(t->last_error, sizeof(t->last_error), why);
-        if (t->count == 1)
+                log_info("alert %s: %s", dest->name, text);
+        text_copy(dest->last_error, sizeof(dest->last_error), why);
+        if (dest->count == 1)
                 /* Discard a failed batch of one notification, so that the retry can choose a different one
                  * (see select_next_notification()). The notification itself stays queued. A larger batch is
                  * kept, so that its retry is the same mail with the same Message-ID. */
-                t->count = 0;
-        schedule_delivery(d, t->retry_delay);
+                dest->count = 0;
+        schedule_delivery(queue, dest->retry_delay);
 }
 
 /* Erases the notifications of the finished batch from the alert state. `left` lists the mail recipients, one
  * per line, that have not received the message yet. For each of these recipients, each notification is queued
  * again as a copy that is addressed to that recipient only. */
-static void finish_batch(struct alert_destination *t, const char *left)
+static void finish_batch(struct alert_destination *dest, const char *left)
 {
-        struct alert_queue *d = t->queue;
+        struct alert_queue *queue = dest->queue;
         uint8_t bytes[NOTIFICATION_RECORD_MAX];
         char id[NOTIFICATION_RECIPIENT_SIZE + 32];
 
-        for (size_t i = 0; i < t->count; i++) {
-                const struct alert_record *r = alert_state_get(d->alert_state, t->batch[i]);
+        for (size_t i = 0; i < dest->count; i++) {
+                const struct alert_record *r = alert_state_get(queue->alert_state, dest->batch[i]);
                 struct notification n;
 
                 if (r == NULL || !read_notification(r, &n))
@@ -300,164 +303,167 @@ static void finish_batch(struct alert_destination *t, const char *left)
                 for (const char *at = left; *at != '\0';
                      at += strcspn(at, "\n") + (strchr(at, '\n') != NULL)) {
                         snprintf(n.recipient, sizeof(n.recipient), "%.*s", (int)strcspn(at, "\n"), at);
-                        snprintf(id, sizeof(id), "%016llx %s", (unsigned long long)t->batch[i], n.recipient);
-                        if (alert_state_count(d->alert_state, ALERT_RECORD_NOTIFICATION) <
+                        snprintf(id, sizeof(id), "%016llx %s", (unsigned long long)dest->batch[i],
+                                 n.recipient);
+                        if (alert_state_count(queue->alert_state, ALERT_RECORD_NOTIFICATION) <
                             ALERT_QUEUE_CAPACITY)
-                                alert_state_put(d->alert_state,
+                                alert_state_put(queue->alert_state,
                                                 alert_state_key(ALERT_RECORD_NOTIFICATION, id),
                                                 ALERT_RECORD_NOTIFICATION, bytes,
                                                 notification_encode(&n, bytes), wall_clock_seconds());
                 }
-                alert_state_erase(d->alert_state, t->batch[i], wall_clock_seconds());
+                alert_state_erase(queue->alert_state, dest->batch[i], wall_clock_seconds());
         }
-        t->count = 0;
-        t->omit_text = false;
+        dest->count = 0;
+        dest->omit_text = false;
 }
 
 /* Handles a message that the recipient has rejected permanently. Each call takes one step. If the message
  * held several notifications, the batch size is halved, in order to find the notification that causes the
  * rejection. A single rejected notification is retried without its text. If that is rejected too, the
  * notification is dropped. */
-static void handle_rejection(struct alert_destination *t, const char *why)
+static void handle_rejection(struct alert_destination *dest, const char *why)
 {
-        struct alert_queue *d = t->queue;
+        struct alert_queue *queue = dest->queue;
         char text[DELIVERY_REASON_SIZE + 96];
 
         log_info("alert %s: %s; the recipient permanently rejected a message that contained %zu alert(s)",
-                 t->name, why, t->count);
-        t->retry_delay = SPAN_ZERO;
-        if (t->count > 1) {
-                t->batch_limit = (t->count + 1) / 2;
-                t->count = 0;
-        } else if (!t->omit_text) {
-                t->omit_text = true;
+                 dest->name, why, dest->count);
+        dest->retry_delay = SPAN_ZERO;
+        if (dest->count > 1) {
+                dest->batch_limit = (dest->count + 1) / 2;
+                dest->count = 0;
+        } else if (!dest->omit_text) {
+                dest->omit_text = true;
         } else {
                 text_format(
                         text, sizeof(text),
                         "%s; the recipient also rejected a shortened alert without the details, so the alert was dropped and will not be retried",
                         why);
-                d->hooks.on_delivery_event(d->hooks.user, t->name, text);
-                record_dropped_notification(t);
-                t->batch_limit = 0;
-                finish_batch(t, "");
-                d->hooks.on_change(d->hooks.user);
+                queue->hooks.on_delivery_event(queue->hooks.user, dest->name, text);
+                record_dropped_notification(dest);
+                dest->batch_limit = 0;
+                finish_batch(dest, "");
+                queue->hooks.on_change(queue->hooks.user);
         }
-        alert_queue_deliver_due(d);
+        alert_queue_deliver_due(queue);
 }
 
 static void on_delivery_done(void *user, enum delivery_result end, const char *why, const char *left)
 {
-        struct alert_destination *t = user;
-        struct alert_queue *d = t->queue;
+        struct alert_destination *dest = user;
+        struct alert_queue *queue = dest->queue;
 
-        t->delivery = NULL;
+        dest->delivery = NULL;
         if (end == DELIVERY_RETRY_LATER) {
-                handle_temporary_failure(t, why);
+                handle_temporary_failure(dest, why);
                 return;
         }
         if (end == DELIVERY_REJECTED) {
-                handle_rejection(t, why);
+                handle_rejection(dest, why);
                 return;
         }
-        if (t->omit_text)
-                d->hooks.on_delivery_event(
-                        d->hooks.user, t->name,
+        if (dest->omit_text)
+                queue->hooks.on_delivery_event(
+                        queue->hooks.user, dest->name,
                         "delivered in shortened form, without the details, because the recipient rejected the full alert");
         else if (why[0] != '\0')
-                d->hooks.on_delivery_event(d->hooks.user, t->name, why);
-        else if (t->last_error[0] != '\0')
-                d->hooks.on_delivery_event(d->hooks.user, t->name, "delivered after retrying");
-        if (t->omit_text)
-                t->batch_limit = 0;
-        finish_batch(t, left);
-        t->last_error[0] = '\0';
-        t->retry_delay = SPAN_ZERO;
-        t->dropped = 0;
-        record_delivery(t);
-        d->hooks.on_change(d->hooks.user);
-        alert_queue_deliver_due(d);
+                queue->hooks.on_delivery_event(queue->hooks.user, dest->name, why);
+        else if (dest->last_error[0] != '\0')
+                queue->hooks.on_delivery_event(queue->hooks.user, dest->name, "delivered after retrying");
+        if (dest->omit_text)
+                dest->batch_limit = 0;
+        finish_batch(dest, left);
+        dest->last_error[0] = '\0';
+        dest->retry_delay = SPAN_ZERO;
+        dest->dropped = 0;
+        record_delivery(dest);
+        queue->hooks.on_change(queue->hooks.user);
+        alert_queue_deliver_due(queue);
 }
 
 /* Reads the notifications of the current batch and returns their number. Removes from the batch those that
  * another node has delivered or has become responsible for. */
-static size_t read_batch_notifications(struct alert_destination *t,
+static size_t read_batch_notifications(struct alert_destination *dest,
                                        struct notification notice[static DELIVERY_BATCH_MAX])
 {
         size_t count = 0;
 
-        for (size_t i = 0; i < t->count; i++) {
-                const struct alert_record *r = alert_state_get(t->queue->alert_state, t->batch[i]);
+        for (size_t i = 0; i < dest->count; i++) {
+                const struct alert_record *r = alert_state_get(dest->queue->alert_state, dest->batch[i]);
 
-                if (r != NULL && should_deliver_locally(t->queue, r) && read_notification(r, &notice[count]))
-                        t->batch[count++] = t->batch[i];
+                if (r != NULL && should_deliver_locally(dest->queue, r) &&
+                    read_notification(r, &notice[count]))
+                        dest->batch[count++] = dest->batch[i];
         }
-        t->count = count;
+        dest->count = count;
         return count;
 }
 
-static void deliver_batch(struct alert_destination *t, const struct config_alert *a)
+static void deliver_batch(struct alert_destination *dest, const struct config_alert *a)
 {
-        struct alert_queue *d = t->queue;
+        struct alert_queue *queue = dest->queue;
         struct notification notice[DELIVERY_BATCH_MAX];
         char id[24];
-        struct delivery_setup setup = {.loop = d->loop,
-                                       .config = d->config,
+        struct delivery_setup setup = {.loop = queue->loop,
+                                       .config = queue->config,
                                        .alert = a,
-                                       .program = d->program,
+                                       .program = queue->program,
                                        .notifications = notice,
-                                       .count = read_batch_notifications(t, notice),
+                                       .count = read_batch_notifications(dest, notice),
                                        .id = id,
-                                       .dropped = t->dropped,
+                                       .dropped = dest->dropped,
                                        .on_done = on_delivery_done,
-                                       .user = t};
+                                       .user = dest};
 
         if (setup.count == 0)
                 return;
-        if (t->omit_text)
+        if (dest->omit_text)
                 text_copy(
                         notice[0].text, sizeof(notice[0].text),
                         "details omitted, because the recipient rejected the text of this alert; see 'haven events'");
-        snprintf(id, sizeof(id), "%016llx", (unsigned long long)t->batch[0]);
-        int error = delivery_start(&setup, &t->delivery);
+        snprintf(id, sizeof(id), "%016llx", (unsigned long long)dest->batch[0]);
+        int error = delivery_start(&setup, &dest->delivery);
         if (error != 0) {
                 char why[DELIVERY_REASON_SIZE];
                 text_format(why, sizeof(why), "%s%s%s", a->argv ? a->argv[0] : "", a->argv ? ": " : "",
                             strerror(-error));
-                handle_temporary_failure(t, why);
+                handle_temporary_failure(dest, why);
         }
 }
 
 /* Returns the index in `list` of the notification to deliver next. This is normally 0, the most urgent one.
  * While deliveries are failing, the notifications take turns instead, because an alert program that fails for
  * one notification may succeed for another. */
-static size_t select_next_notification(const struct alert_destination *t, const struct alert_pending *list,
+static size_t select_next_notification(const struct alert_destination *dest, const struct alert_pending *list,
                                        size_t count)
 {
-        for (size_t i = 0; i < count && t->retry_delay.us > 0; i++)
-                if (alert_pending_compare(&list[i], &t->last_attempted) > 0)
+        for (size_t i = 0; i < count && dest->retry_delay.us > 0; i++)
+                if (alert_pending_compare(&list[i], &dest->last_attempted) > 0)
                         return i;
         return 0;
 }
 
-/* Starts a delivery to the destination `t` if one is due. Returns the time until the next delivery is due, or
+/* Starts a delivery to the destination `dest` if one is due. Returns the time until the next delivery is due, or
  * zero if no timer is needed. */
-static span deliver_if_due(struct alert_destination *t, const struct config_alert *a)
+static span deliver_if_due(struct alert_destination *dest, const struct config_alert *a)
 {
         static struct alert_pending list[ALERT_QUEUE_CAPACITY];
-        struct alert_queue *d = t->queue;
-        instant now = instant_now(), due = t->retry_delay.us != 0 ? t->retry_at : INSTANT_LONG_AGO;
+        struct alert_queue *queue = dest->queue;
+        instant now = instant_now(), due = dest->retry_delay.us != 0 ? dest->retry_at : INSTANT_LONG_AGO;
         struct notification unused[DELIVERY_BATCH_MAX];
 
-        if (t->delivery != NULL)
+        if (dest->delivery != NULL)
                 return SPAN_ZERO;
-        if (t->count > delivery_max_batch_size(a))
+        if (dest->count > delivery_max_batch_size(a))
                 /* A reload has changed the alert to a type that allows fewer notifications per message.
                  * Discard the oversized batch and form a new one. */
-                t->count = 0;
-        if (read_batch_notifications(t, unused) == 0) {
-                size_t waiting = collect_pending_notifications(t, list);
+                dest->count = 0;
+        if (read_batch_notifications(dest, unused) == 0) {
+                size_t waiting = collect_pending_notifications(dest, list);
                 size_t capacity = delivery_max_batch_size(a),
-                       most = t->batch_limit > 0 && t->batch_limit < capacity ? t->batch_limit : capacity;
+                       most = dest->batch_limit > 0 && dest->batch_limit < capacity ? dest->batch_limit
+                                                                                    : capacity;
                 int64_t age =
                         waiting > 0 ? instant_wall_clock_us() - alert_pending_oldest_time(list, waiting) : 0;
 
@@ -466,61 +472,61 @@ static span deliver_if_due(struct alert_destination *t, const struct config_aler
                 if (age >= 0 && age < a->gather.us && waiting < most)
                         due = instant_max(due, instant_add(now, span_us(a->gather.us - age)));
                 due = instant_max(
-                        due, instant_add(now, alert_queue_rate_limit_delay(d, a, list[0].informational)));
+                        due, instant_add(now, alert_queue_rate_limit_delay(queue, a, list[0].informational)));
                 if (!instant_reached(now, due))
                         return span_max(span_between(now, due), span_ms(1));
-                size_t first = most == 1 ? select_next_notification(t, list, waiting) : 0;
-                t->count = waiting < most ? waiting : most;
-                t->omit_text = false;
-                for (size_t i = 0; i < t->count; i++)
-                        t->batch[i] = list[first + i].key;
-                t->last_attempted = list[first];
+                size_t first = most == 1 ? select_next_notification(dest, list, waiting) : 0;
+                dest->count = waiting < most ? waiting : most;
+                dest->omit_text = false;
+                for (size_t i = 0; i < dest->count; i++)
+                        dest->batch[i] = list[first + i].key;
+                dest->last_attempted = list[first];
         }
         if (!instant_reached(now, due))
                 return span_max(span_between(now, due), span_ms(1));
-        deliver_batch(t, a);
+        deliver_batch(dest, a);
         return SPAN_ZERO;
 }
 
 /* Ensures that a delivery state (`struct alert_destination`) exists for each alert, and for each mail
  * recipient that is retried separately. Also gives up on the notifications for such a recipient once they are
  * older than RECIPIENT_RETRY_LIMIT_US. */
-static void update_destinations(struct alert_queue *d)
+static void update_destinations(struct alert_queue *queue)
 {
         const struct alert_record *r;
         struct notification n;
 
-        for (size_t i = 0; i < d->config->alert_count; i++)
-                (void)find_or_add_destination(d, d->config->alert[i].name, "");
+        for (size_t i = 0; i < queue->config->alert_count; i++)
+                (void)find_or_add_destination(queue, queue->config->alert[i].name, "");
         for (uint64_t from = 0;
-             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
+             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
                 uint64_t key = r->key;
 
                 if (read_notification(r, &n) && n.recipient[0] != '\0') {
-                        (void)find_or_add_destination(d, n.alert, n.recipient);
+                        (void)find_or_add_destination(queue, n.alert, n.recipient);
                         if (instant_wall_clock_us() - n.wall_us > RECIPIENT_RETRY_LIMIT_US)
-                                alert_state_erase(d->alert_state, key, wall_clock_seconds());
+                                alert_state_erase(queue->alert_state, key, wall_clock_seconds());
                 }
                 from = key + 1;
         }
 }
 
-void alert_queue_deliver_due(struct alert_queue *d)
+void alert_queue_deliver_due(struct alert_queue *queue)
 {
         span soonest = SPAN_ZERO;
 
-        if (d->role == ALERT_QUEUE_STANDBY)
+        if (queue->role == ALERT_QUEUE_STANDBY)
                 return;
-        update_destinations(d);
-        for (struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
-                const struct config_alert *a = alert_queue_find_alert(d, t->name);
-                span wait = a != NULL ? deliver_if_due(t, a) : SPAN_ZERO;
+        update_destinations(queue);
+        for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+                const struct config_alert *a = alert_queue_find_alert(queue, dest->name);
+                span wait = a != NULL ? deliver_if_due(dest, a) : SPAN_ZERO;
 
                 if (wait.us > 0)
                         soonest = soonest.us > 0 ? span_min(soonest, wait) : wait;
         }
         if (soonest.us > 0)
-                schedule_delivery(d, soonest);
+                schedule_delivery(queue, soonest);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -529,30 +535,30 @@ static void on_timer(uv_timer_t *timer)
 }
 
 /* Schedules alert_queue_deliver_due() in `after`, unless the timer is already due earlier. */
-static void schedule_delivery(struct alert_queue *d, span after)
+static void schedule_delivery(struct alert_queue *queue, span after)
 {
         uint64_t ms = (uint64_t)span_to_ms(after);
 
-        if (uv_is_active((uv_handle_t *)d->timer) && uv_timer_get_due_in(d->timer) <= ms)
+        if (uv_is_active((uv_handle_t *)queue->timer) && uv_timer_get_due_in(queue->timer) <= ms)
                 return;
-        uv_update_time(d->loop);
-        uv_timer_start(d->timer, on_timer, ms, 0);
+        uv_update_time(queue->loop);
+        uv_timer_start(queue->timer, on_timer, ms, 0);
 }
 
-void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role)
+void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role)
 {
-        if (d->role == role)
+        if (queue->role == role)
                 return;
-        d->role = role;
+        queue->role = role;
         /* Discard the batches and retry delays, because this node's role (leader, standby or leaderless) has
          * changed. It is now responsible for different notifications, and a delivery that failed before may
          * succeed. */
-        for (struct alert_destination *t = d->destinations; t != NULL; t = t->next)
-                if (t->delivery == NULL) {
-                        t->count = 0;
-                        t->retry_delay = SPAN_ZERO;
+        for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next)
+                if (dest->delivery == NULL) {
+                        dest->count = 0;
+                        dest->retry_delay = SPAN_ZERO;
                 }
-        alert_queue_deliver_due(d);
+        alert_queue_deliver_due(queue);
 }
 
 /* --- Creation, reload and destruction --- */
@@ -560,79 +566,79 @@ void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role)
 int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
                     const char *program, const struct alert_queue_hooks *hooks, struct alert_queue **ret_desk)
 {
-        struct alert_queue *d = calloc(1, sizeof(*d));
+        struct alert_queue *queue = calloc(1, sizeof(*queue));
 
-        if (d == NULL)
+        if (queue == NULL)
                 return -ENOMEM;
-        d->timer = calloc(1, sizeof(*d->timer));
-        if (d->timer == NULL || !text_copy(d->program, sizeof(d->program), program)) {
-                free(d->timer);
-                free(d);
+        queue->timer = calloc(1, sizeof(*queue->timer));
+        if (queue->timer == NULL || !text_copy(queue->program, sizeof(queue->program), program)) {
+                free(queue->timer);
+                free(queue);
                 return -ENOMEM;
         }
-        d->loop = loop;
-        d->alert_state = alerts;
-        d->hooks = *hooks;
-        d->first_retry_delay = span_s(1);
-        alert_queue_reload(d, config, self);
-        uv_timer_init(loop, d->timer);
-        d->timer->data = d;
-        *ret_desk = d;
+        queue->loop = loop;
+        queue->alert_state = alerts;
+        queue->hooks = *hooks;
+        queue->first_retry_delay = span_s(1);
+        alert_queue_reload(queue, config, self);
+        uv_timer_init(loop, queue->timer);
+        queue->timer->data = queue;
+        *ret_desk = queue;
         return 0;
 }
 
-void alert_queue_free(struct alert_queue *d)
+void alert_queue_free(struct alert_queue *queue)
 {
-        if (d == NULL)
+        if (queue == NULL)
                 return;
-        while (d->destinations != NULL) {
-                struct alert_destination *t = d->destinations;
+        while (queue->destinations != NULL) {
+                struct alert_destination *dest = queue->destinations;
 
-                d->destinations = t->next;
-                if (t->delivery != NULL)
-                        delivery_abort(t->delivery);
-                free(t);
+                queue->destinations = dest->next;
+                if (dest->delivery != NULL)
+                        delivery_abort(dest->delivery);
+                free(dest);
         }
-        uv_close((uv_handle_t *)d->timer, loop_free_handle);
-        free(d);
+        uv_close((uv_handle_t *)queue->timer, loop_free_handle);
+        free(queue);
 }
 
-static bool is_configured_history_key(const struct alert_queue *d, uint64_t key)
+static bool is_configured_history_key(const struct alert_queue *queue, uint64_t key)
 {
-        for (size_t i = 0; i < d->config->alert_count; i++)
-                if (alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, d->config->alert[i].name) == key)
+        for (size_t i = 0; i < queue->config->alert_count; i++)
+                if (alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, queue->config->alert[i].name) == key)
                         return true;
         return false;
 }
 
 /* Erases the pending notifications and the delivery history of alerts that are not in the configuration. */
-static void erase_orphaned_records(struct alert_queue *d)
+static void erase_orphaned_records(struct alert_queue *queue)
 {
         const struct alert_record *r;
 
         for (uint64_t from = 0;
-             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
+             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
                 uint64_t key = r->key;
                 struct notification n;
 
-                if (!read_notification(r, &n) || alert_queue_find_alert(d, n.alert) == NULL)
-                        alert_state_erase(d->alert_state, key, wall_clock_seconds());
+                if (!read_notification(r, &n) || alert_queue_find_alert(queue, n.alert) == NULL)
+                        alert_state_erase(queue->alert_state, key, wall_clock_seconds());
                 from = key + 1;
         }
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_DELIVERY_HISTORY, from)) != NULL;) {
+        for (uint64_t from = 0; (r = alert_state_next_record(queue->alert_state,
+                                                             ALERT_RECORD_DELIVERY_HISTORY, from)) != NULL;) {
                 uint64_t key = r->key;
 
-                if (!is_configured_history_key(d, key))
-                        alert_state_erase(d->alert_state, key, wall_clock_seconds());
+                if (!is_configured_history_key(queue, key))
+                        alert_state_erase(queue->alert_state, key, wall_clock_seconds());
                 from = key + 1;
         }
 }
 
-static void free_removed_destinations(struct alert_queue *d)
+static void free_removed_destinations(struct alert_queue *queue)
 {
-        for (struct alert_destination **at = &d->destinations, *t; (t = *at) != NULL;) {
-                if (alert_queue_find_alert(d, t->name) != NULL) {
+        for (struct alert_destination **at = &queue->destinations, *t; (t = *at) != NULL;) {
+                if (alert_queue_find_alert(queue, t->name) != NULL) {
                         at = &t->next;
                         continue;
                 }
@@ -643,29 +649,29 @@ static void free_removed_destinations(struct alert_queue *d)
         }
 }
 
-void alert_queue_retry_now(struct alert_queue *d, const char *alert)
+void alert_queue_retry_now(struct alert_queue *queue, const char *alert)
 {
-        for (struct alert_destination *t = d->destinations; t != NULL; t = t->next)
-                if (t->retry_delay.us > 0 && (alert == NULL || strcmp(t->name, alert) == 0)) {
-                        t->retry_at = INSTANT_LONG_AGO;
-                        schedule_delivery(d, span_ms(1));
+        for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next)
+                if (dest->retry_delay.us > 0 && (alert == NULL || strcmp(dest->name, alert) == 0)) {
+                        dest->retry_at = INSTANT_LONG_AGO;
+                        schedule_delivery(queue, span_ms(1));
                 }
 }
 
-void alert_queue_reload(struct alert_queue *d, const struct config *config, int self)
+void alert_queue_reload(struct alert_queue *queue, const struct config *config, int self)
 {
-        bool first = d->config == NULL;
+        bool first = queue->config == NULL;
 
-        d->config = config;
-        d->self = self;
+        queue->config = config;
+        queue->self = self;
         if (first)
                 return;
-        erase_orphaned_records(d);
-        free_removed_destinations(d);
-        alert_queue_retry_now(d, NULL);
+        erase_orphaned_records(queue);
+        free_removed_destinations(queue);
+        alert_queue_retry_now(queue, NULL);
 }
 
-void alert_queue_set_retry_delay(struct alert_queue *d, span first)
+void alert_queue_set_retry_delay(struct alert_queue *queue, span first)
 {
-        d->first_retry_delay = first;
+        queue->first_retry_delay = first;
 }

@@ -49,28 +49,28 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
 /* Frees the queue and aborts the deliveries in progress. Their notifications stay in the replicated alert
  * state, so they are delivered later by a newly created queue or by another node. The event loop must run
  * once more to close the timers. */
-void alert_queue_free(struct alert_queue *d);
+void alert_queue_free(struct alert_queue *queue);
 /* Switches to a new configuration. Discards the notifications of removed alerts and retries failed deliveries
  * at once. */
-void alert_queue_reload(struct alert_queue *d, const struct config *config, int self);
+void alert_queue_reload(struct alert_queue *queue, const struct config *config, int self);
 
 /* Queues a notification for the alert with index `alert`. Every node must derive the same `id` for the same
  * event, because a notification whose `id` is already queued or delivered is ignored. */
-void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *kind, const char *subject,
+void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
                      const char *text, const char *id);
 /* Queues a notification about a node or a group for every alert that subscribes to it. If `id` is NULL, a
  * unique ID is generated, so the notification is never treated as a duplicate. */
-void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
-                                    const char *text, const char *id);
+void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
+                                    const char *subject, const char *text, const char *id);
 /* Queues a notification for every alert that has the default events, although `on` is not among them. */
-void alert_queue_notify_defaults(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
-                                 const char *text);
+void alert_queue_notify_defaults(struct alert_queue *queue, unsigned on, const char *kind,
+                                 const char *subject, const char *text);
 /* Tells the alert queue whether this node is the leader, a standby, or without a leader. The role determines
  * which notifications this node delivers. */
-void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role);
+void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role);
 /* Starts the deliveries that are due. Call this when notifications have arrived from other nodes or time has
  * passed. */
-void alert_queue_deliver_due(struct alert_queue *d);
+void alert_queue_deliver_due(struct alert_queue *queue);
 
 struct alert_queue_status {
         size_t waiting;
@@ -78,11 +78,11 @@ struct alert_queue_status {
         unsigned dropped;
         char delivery_problem[320]; /* Why deliveries are failing or delayed ("alert mail: ..."), or empty. */
 };
-void alert_queue_get_status(const struct alert_queue *d, struct alert_queue_status *ret_view);
+void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_view);
 /* Reports problems to `to` if notifications cannot be delivered, were dropped recently, or are delayed by the
  * rate limit. */
-void alert_queue_report_problems(const struct alert_queue *d, const struct problem_sink *to);
+void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to);
 /* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts. */
-void alert_queue_retry_now(struct alert_queue *d, const char *alert);
+void alert_queue_retry_now(struct alert_queue *queue, const char *alert);
 /* Sets the delay before the first retry of a failed delivery. The default is 1 s. */
-void alert_queue_set_retry_delay(struct alert_queue *d, span first);
+void alert_queue_set_retry_delay(struct alert_queue *queue, span first);

@@ -47,7 +47,8 @@ struct alert_queue {
 };
 
 /* Returns the `alert` section with this name, or NULL if the configuration has none. */
-const struct config_alert *alert_queue_find_alert(const struct alert_queue *d, const char *name);
+const struct config_alert *alert_queue_find_alert(const struct alert_queue *queue, const char *name);
 /* Returns the time until the rate limit allows the next message. `changed` means that the message is only
  * informational. */
-span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool changed);
+span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a,
+                                  bool changed);

@@ -21,49 +21,50 @@ struct queue_summary {
         unsigned pending_flags[ALERTS_MAX]; /* The PENDING_* flags of each alert. */
 };
 
-static void summarize_queue(const struct alert_queue *d, struct queue_summary *q)
+static void summarize_queue(const struct alert_queue *queue, struct queue_summary *q)
 {
         const struct alert_record *r;
         struct notification n;
 
         memset(q, 0, sizeof(*q));
         for (uint64_t from = 0;
-             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1) {
                 q->count++;
                 if (notification_decode(r->bytes, r->size, &n) != 0)
                         continue;
                 if (q->oldest_wall_us == 0 || n.wall_us < q->oldest_wall_us)
                         q->oldest_wall_us = n.wall_us;
-                const struct config_alert *a = alert_queue_find_alert(d, n.alert);
+                const struct config_alert *a = alert_queue_find_alert(queue, n.alert);
                 if (a != NULL)
-                        q->pending_flags[a - d->config->alert] |=
+                        q->pending_flags[a - queue->config->alert] |=
                                 notification_is_informational(&n) ? PENDING_INFORMATIONAL : PENDING_FAILURE;
         }
 }
 
-/* Returns true if the last delivery to the destination `t` failed and notifications for it are still pending.
+/* Returns true if the last delivery to the destination `dest` failed and notifications for it are still pending.
  * If none is pending, another node has delivered them in the meantime, so the stored error is obsolete. */
-static bool is_delivery_failing(const struct alert_destination *t)
+static bool is_delivery_failing(const struct alert_destination *dest)
 {
         const struct alert_record *r;
         struct notification n;
 
-        if (t->last_error[0] == '\0')
+        if (dest->last_error[0] == '\0')
                 return false;
         for (uint64_t from = 0;
-             (r = alert_state_next_record(t->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(dest->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1)
-                if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, t->name) == 0 &&
-                    strcmp(n.recipient, t->recipient) == 0)
+                if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, dest->name) == 0 &&
+                    strcmp(n.recipient, dest->recipient) == 0)
                         return true;
         return false;
 }
 
-static unsigned count_recently_dropped(const struct alert_destination *t, instant now)
+static unsigned count_recently_dropped(const struct alert_destination *dest, instant now)
 {
-        return instant_reached(now, instant_add(t->dropped_at, DROPPED_ALERT_WARNING_DURATION)) ? 0
-                                                                                                : t->dropped;
+        return instant_reached(now, instant_add(dest->dropped_at, DROPPED_ALERT_WARNING_DURATION))
+                       ? 0
+                       : dest->dropped;
 }
 
 static void append_status_error(struct alert_queue_status *v, const char *alert, const char *text)
@@ -76,10 +77,10 @@ static void append_status_error(struct alert_queue_status *v, const char *alert,
 }
 
 /* Adds a message to the status `v` if the rate limit is delaying the alert's notifications. */
-static void append_rate_limit_status(const struct alert_queue *d, const struct config_alert *a, bool changed,
-                                     struct alert_queue_status *v)
+static void append_rate_limit_status(const struct alert_queue *queue, const struct config_alert *a,
+                                     bool changed, struct alert_queue_status *v)
 {
-        span wait = alert_queue_rate_limit_delay(d, a, changed);
+        span wait = alert_queue_rate_limit_delay(queue, a, changed);
         time_t next = (time_t)((instant_wall_clock_us() + wait.us) / 1000000);
         char text[128], at[16], window[DURATION_TEXT_SIZE];
         struct tm tm;
@@ -93,27 +94,27 @@ static void append_rate_limit_status(const struct alert_queue *d, const struct c
         append_status_error(v, a->name, text);
 }
 
-void alert_queue_get_status(const struct alert_queue *d, struct alert_queue_status *ret_view)
+void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_view)
 {
         struct alert_queue_status *v = ret_view;
         struct queue_summary q;
 
-        summarize_queue(d, &q);
+        summarize_queue(queue, &q);
         *v = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
-        for (const struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
-                v->dropped += count_recently_dropped(t, instant_now());
-                if (is_delivery_failing(t))
-                        append_status_error(v, t->name, t->last_error);
+        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+                v->dropped += count_recently_dropped(dest, instant_now());
+                if (is_delivery_failing(dest))
+                        append_status_error(v, dest->name, dest->last_error);
         }
-        for (size_t i = 0; i < d->config->alert_count; i++)
+        for (size_t i = 0; i < queue->config->alert_count; i++)
                 if (q.pending_flags[i] != 0)
-                        append_rate_limit_status(d, &d->config->alert[i],
+                        append_rate_limit_status(queue, &queue->config->alert[i],
                                                  q.pending_flags[i] == PENDING_INFORMATIONAL, v);
 }
 
 /* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed
  * informational notification is expected and raises no problem. */
-static void raise_rate_limit_problems(const struct alert_queue *d, const struct problem_sink *to)
+static void raise_rate_limit_problems(const struct alert_queue *queue, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE], window[DURATION_TEXT_SIZE];
         struct problem_sink about = *to;
@@ -121,12 +122,12 @@ static void raise_rate_limit_problems(const struct alert_queue *d, const struct 
 
         about.object = object;
         about.node = "";
-        summarize_queue(d, &q);
-        for (size_t i = 0; i < d->config->alert_count; i++) {
-                const struct config_alert *a = &d->config->alert[i];
+        summarize_queue(queue, &q);
+        for (size_t i = 0; i < queue->config->alert_count; i++) {
+                const struct config_alert *a = &queue->config->alert[i];
 
                 if (!(q.pending_flags[i] & PENDING_FAILURE) ||
-                    alert_queue_rate_limit_delay(d, a, false).us == 0)
+                    alert_queue_rate_limit_delay(queue, a, false).us == 0)
                         continue;
                 text_format(object, sizeof(object), "alert %s", a->name);
                 problem_raise(&about, &problem_alert_rate_limited,
@@ -135,23 +136,23 @@ static void raise_rate_limit_problems(const struct alert_queue *d, const struct 
         }
 }
 
-void alert_queue_report_problems(const struct alert_queue *d, const struct problem_sink *to)
+void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
         about.object = object;
-        for (const struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
-                text_format(object, sizeof(object), "alert %s", t->name);
-                if (d->role != ALERT_QUEUE_STANDBY && is_delivery_failing(t))
+        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+                text_format(object, sizeof(object), "alert %s", dest->name);
+                if (queue->role != ALERT_QUEUE_STANDBY && is_delivery_failing(dest))
                         problem_raise(&about, &problem_alert_undelivered,
-                                      "notifications cannot be delivered: %s", t->last_error);
-                if (count_recently_dropped(t, to->now) > 0)
+                                      "notifications cannot be delivered: %s", dest->last_error);
+                if (count_recently_dropped(dest, to->now) > 0)
                         problem_raise(
                                 &about, &problem_alert_dropped,
                                 "number of notifications that were dropped, because the recipient rejected them or the queue was full: %u",
-                                t->dropped);
+                                dest->dropped);
         }
-        if (d->role != ALERT_QUEUE_STANDBY && d->config->alert_count > 0)
-                raise_rate_limit_problems(d, to);
+        if (queue->role != ALERT_QUEUE_STANDBY && queue->config->alert_count > 0)
+                raise_rate_limit_problems(queue, to);
 }

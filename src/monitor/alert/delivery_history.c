@@ -10,17 +10,17 @@
 /* Record format: version u8, count u8, then for each entry: wall_us u64, messages u16. */
 #define RECORD_VERSION 1
 
-size_t delivery_history_encode(const struct delivery_history *s,
+size_t delivery_history_encode(const struct delivery_history *history,
                                uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX])
 {
         struct writer w;
 
         writer_init(&w, bytes, DELIVERY_HISTORY_RECORD_MAX);
         writer_put_u8(&w, RECORD_VERSION);
-        writer_put_u8(&w, (uint8_t)s->count);
-        for (size_t i = 0; i < s->count; i++) {
-                writer_put_u64(&w, (uint64_t)s->entry[i].wall_us);
-                writer_put_u16(&w, s->entry[i].messages);
+        writer_put_u8(&w, (uint8_t)history->count);
+        for (size_t i = 0; i < history->count; i++) {
+                writer_put_u64(&w, (uint64_t)history->entry[i].wall_us);
+                writer_put_u16(&w, history->entry[i].messages);
         }
         assert(!w.failed);
         return (size_t)(w.at - bytes);
@@ -48,58 +48,60 @@ int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_hist
         return 0;
 }
 
-static void remove_entry(struct delivery_history *s, size_t i)
+static void remove_entry(struct delivery_history *history, size_t i)
 {
-        memmove(&s->entry[i], &s->entry[i + 1], (s->count - i - 1) * sizeof(s->entry[0]));
-        s->count--;
+        memmove(&history->entry[i], &history->entry[i + 1],
+                (history->count - i - 1) * sizeof(history->entry[0]));
+        history->count--;
 }
 
 /* Frees one entry of the full history by merging two adjacent entries. The messages of the earlier entry are
  * counted as if they had been sent at the time of the later one, so merging can only make the rate limit
  * stricter. The function chooses the pair that distorts the history least, measured as the number of messages
  * moved times the time between the two entries. */
-static void merge_adjacent_entries(struct delivery_history *s)
+static void merge_adjacent_entries(struct delivery_history *history)
 {
         int64_t least = INT64_MAX;
         size_t best = 0;
 
-        for (size_t i = 0; i + 1 < s->count; i++) {
-                int64_t merge_cost =
-                        (s->entry[i + 1].wall_us - s->entry[i].wall_us) / 1000 * s->entry[i].messages;
+        for (size_t i = 0; i + 1 < history->count; i++) {
+                int64_t merge_cost = (history->entry[i + 1].wall_us - history->entry[i].wall_us) / 1000 *
+                                     history->entry[i].messages;
 
                 if (merge_cost < least) {
                         least = merge_cost;
                         best = i;
                 }
         }
-        unsigned messages = (unsigned)s->entry[best].messages + s->entry[best + 1].messages;
-        s->entry[best + 1].messages = messages > UINT16_MAX ? UINT16_MAX : (uint16_t)messages;
-        remove_entry(s, best);
+        unsigned messages = (unsigned)history->entry[best].messages + history->entry[best + 1].messages;
+        history->entry[best + 1].messages = messages > UINT16_MAX ? UINT16_MAX : (uint16_t)messages;
+        remove_entry(history, best);
 }
 
-void delivery_history_add(struct delivery_history *s, int64_t wall_us, span window)
+void delivery_history_add(struct delivery_history *history, int64_t wall_us, span window)
 {
-        while (s->count > 0 && s->entry[s->count - 1].wall_us > wall_us)
-                s->count--;
-        while (s->count > 0 && s->entry[0].wall_us + window.us <= wall_us)
-                remove_entry(s, 0);
-        if (s->count == DELIVERY_HISTORY_ENTRIES)
-                merge_adjacent_entries(s);
-        s->entry[s->count].wall_us = wall_us;
-        s->entry[s->count++].messages = 1;
+        while (history->count > 0 && history->entry[history->count - 1].wall_us > wall_us)
+                history->count--;
+        while (history->count > 0 && history->entry[0].wall_us + window.us <= wall_us)
+                remove_entry(history, 0);
+        if (history->count == DELIVERY_HISTORY_ENTRIES)
+                merge_adjacent_entries(history);
+        history->entry[history->count].wall_us = wall_us;
+        history->entry[history->count++].messages = 1;
 }
 
-span delivery_history_wait_time(const struct delivery_history *s, int most, span window, int64_t wall_us)
+span delivery_history_wait_time(const struct delivery_history *history, int most, span window,
+                                int64_t wall_us)
 {
         int left = most;
 
-        for (size_t i = s->count; i-- > 0;) {
-                if (s->entry[i].wall_us > wall_us)
+        for (size_t i = history->count; i-- > 0;) {
+                if (history->entry[i].wall_us > wall_us)
                         continue;
-                int64_t over = s->entry[i].wall_us + window.us;
+                int64_t over = history->entry[i].wall_us + window.us;
                 if (over <= wall_us)
                         break;
-                left -= s->entry[i].messages;
+                left -= history->entry[i].messages;
                 if (left <= 0)
                         return span_us(over - wall_us);
         }

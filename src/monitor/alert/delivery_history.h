@@ -24,13 +24,14 @@ struct delivery_history {
 };
 
 #define DELIVERY_HISTORY_RECORD_MAX (2 + DELIVERY_HISTORY_ENTRIES * 10)
-size_t delivery_history_encode(const struct delivery_history *s,
+size_t delivery_history_encode(const struct delivery_history *history,
                                uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX]);
 /* Decodes the output of delivery_history_encode(). Returns 0, or -EBADMSG if the record is invalid. */
 int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_sent);
 
 /* Records a message that was sent at `wall_us`, and discards the entries that are older than `window`. */
-void delivery_history_add(struct delivery_history *s, int64_t wall_us, span window);
+void delivery_history_add(struct delivery_history *history, int64_t wall_us, span window);
 /* Returns the time until the next message may be sent, under a limit of `most` messages per `window`. Zero
  * means immediately. */
-span delivery_history_wait_time(const struct delivery_history *s, int most, span window, int64_t wall_us);
+span delivery_history_wait_time(const struct delivery_history *history, int most, span window,
+                                int64_t wall_us);

@@ -13,50 +13,51 @@ struct check_health check_health_new(instant now)
 
 /* Returns true if the last `run` probes all succeeded (if `works` is true) or all failed (if it is false).
  * Returns false if fewer results have been recorded. */
-static bool last_results_all_equal(const struct check_health *v, int run, bool works)
+static bool last_results_all_equal(const struct check_health *health, int run, bool works)
 {
         uint64_t mask = run == CHECK_HISTORY_MAX ? UINT64_MAX : (UINT64_C(1) << run) - 1;
 
-        return v->history_length >= run && (v->history & mask) == (works ? mask : 0);
+        return health->history_length >= run && (health->history & mask) == (works ? mask : 0);
 }
 
-static enum check_state next_state(const struct check_health *v, int rise, int fall)
+static enum check_state next_state(const struct check_health *health, int rise, int fall)
 {
-        if (v->inconclusive_count >= fall)
+        if (health->inconclusive_count >= fall)
                 return CHECK_STATE_UNKNOWN;
-        if (v->inconclusive_count > 0)
-                return v->state;
-        if (last_results_all_equal(v, rise, true))
+        if (health->inconclusive_count > 0)
+                return health->state;
+        if (last_results_all_equal(health, rise, true))
                 return CHECK_STATE_UP;
-        if (last_results_all_equal(v, fall, false))
+        if (last_results_all_equal(health, fall, false))
                 return CHECK_STATE_DOWN;
-        return v->state;
+        return health->state;
 }
 
-bool check_health_update(struct check_health *v, int rise, int fall, enum probe_status finding, instant now)
+bool check_health_update(struct check_health *health, int rise, int fall, enum probe_status finding,
+                         instant now)
 {
         enum check_state next;
 
         assert(rise >= 1 && rise <= CHECK_HISTORY_MAX);
         assert(fall >= 1 && fall <= CHECK_HISTORY_MAX);
         if (finding == PROBE_INCONCLUSIVE) {
-                if (v->inconclusive_count < CHECK_HISTORY_MAX)
-                        v->inconclusive_count++;
+                if (health->inconclusive_count < CHECK_HISTORY_MAX)
+                        health->inconclusive_count++;
         } else {
-                v->inconclusive_count = 0;
-                v->history = v->history << 1 | (finding == PROBE_SUCCEEDED);
-                if (v->history_length < CHECK_HISTORY_MAX)
-                        v->history_length++;
+                health->inconclusive_count = 0;
+                health->history = health->history << 1 | (finding == PROBE_SUCCEEDED);
+                if (health->history_length < CHECK_HISTORY_MAX)
+                        health->history_length++;
         }
-        next = next_state(v, rise, fall);
-        if (next == v->state)
+        next = next_state(health, rise, fall);
+        if (next == health->state)
                 return false;
         if (next == CHECK_STATE_UNKNOWN)
                 /* Discard the history. The service could not be probed for a while, so the earlier results
                  * say nothing about its current state. */
-                v->history_length = 0;
-        v->state = next;
-        v->since = now;
+                health->history_length = 0;
+        health->state = next;
+        health->since = now;
         return true;
 }
 

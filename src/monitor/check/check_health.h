@@ -38,7 +38,8 @@ struct check_health check_health_new(instant now);
 /* Records the result of one probe, and returns true if the check's state has changed. The check becomes up
  * after `rise` consecutive successes, and down after `fall` consecutive failures. Both range from 1 to
  * CHECK_HISTORY_MAX. */
-bool check_health_update(struct check_health *v, int rise, int fall, enum probe_status finding, instant now);
+bool check_health_update(struct check_health *health, int rise, int fall, enum probe_status finding,
+                         instant now);
 
 /* Returns "unknown", "up" or "down". */
 const char *check_state_name(enum check_state state);

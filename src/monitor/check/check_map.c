@@ -36,24 +36,24 @@ static size_t bucket_lower_bound(const struct check_map_bucket *s, uint32_t id)
         return low;
 }
 
-void *check_map_find(const struct check_map *t, uint32_t id)
+void *check_map_find(const struct check_map *map, uint32_t id)
 {
         const struct check_map_bucket *s;
         size_t i;
 
-        if (t->bucket == NULL)
+        if (map->bucket == NULL)
                 return NULL;
-        s = &t->bucket[id >> BUCKET_SHIFT];
+        s = &map->bucket[id >> BUCKET_SHIFT];
         i = bucket_lower_bound(s, id);
         return i < s->count && s->entry[i].id == id ? s->entry[i].object : NULL;
 }
 
-void *check_map_next(const struct check_map *t, uint32_t *id)
+void *check_map_next(const struct check_map *map, uint32_t *id)
 {
-        if (t->bucket == NULL)
+        if (map->bucket == NULL)
                 return NULL;
         for (size_t n = *id >> BUCKET_SHIFT; n < CHECK_MAP_BUCKETS; n++) {
-                const struct check_map_bucket *s = &t->bucket[n];
+                const struct check_map_bucket *s = &map->bucket[n];
                 size_t i = bucket_lower_bound(s, *id);
 
                 if (i == s->count)
@@ -76,19 +76,19 @@ static int grow_bucket(struct check_map_bucket *s)
         return 0;
 }
 
-int check_map_put(struct check_map *t, uint32_t id, void *object)
+int check_map_put(struct check_map *map, uint32_t id, void *object)
 {
         struct check_map_bucket *s;
         size_t i;
 
         assert(id != UINT32_MAX);
-        if (t->count == CHECK_MAP_ENTRIES_MAX)
+        if (map->count == CHECK_MAP_ENTRIES_MAX)
                 return -ENOSPC;
-        if (t->bucket == NULL)
-                t->bucket = calloc(CHECK_MAP_BUCKETS, sizeof(*t->bucket));
-        if (t->bucket == NULL)
+        if (map->bucket == NULL)
+                map->bucket = calloc(CHECK_MAP_BUCKETS, sizeof(*map->bucket));
+        if (map->bucket == NULL)
                 return -ENOMEM;
-        s = &t->bucket[id >> BUCKET_SHIFT];
+        s = &map->bucket[id >> BUCKET_SHIFT];
         if (s->count == s->capacity && grow_bucket(s) != 0)
                 return -ENOMEM;
         i = bucket_lower_bound(s, id);
@@ -96,33 +96,33 @@ int check_map_put(struct check_map *t, uint32_t id, void *object)
         memmove(s->entry + i + 1, s->entry + i, (s->count - i) * sizeof(*s->entry));
         s->entry[i] = (struct check_map_entry){.id = id, .object = object};
         s->count++;
-        t->count++;
+        map->count++;
         return 0;
 }
 
-void *check_map_remove(struct check_map *t, uint32_t id)
+void *check_map_remove(struct check_map *map, uint32_t id)
 {
         struct check_map_bucket *s;
         void *object;
         size_t i;
 
-        if (t->bucket == NULL)
+        if (map->bucket == NULL)
                 return NULL;
-        s = &t->bucket[id >> BUCKET_SHIFT];
+        s = &map->bucket[id >> BUCKET_SHIFT];
         i = bucket_lower_bound(s, id);
         if (i == s->count || s->entry[i].id != id)
                 return NULL;
         object = s->entry[i].object;
         s->count--;
-        t->count--;
+        map->count--;
         memmove(s->entry + i, s->entry + i + 1, (s->count - i) * sizeof(*s->entry));
         return object;
 }
 
-void check_map_free(struct check_map *t)
+void check_map_free(struct check_map *map)
 {
-        for (size_t n = 0; t->bucket != NULL && n < CHECK_MAP_BUCKETS; n++)
-                free(t->bucket[n].entry);
-        free(t->bucket);
-        *t = (struct check_map){0};
+        for (size_t n = 0; map->bucket != NULL && n < CHECK_MAP_BUCKETS; n++)
+                free(map->bucket[n].entry);
+        free(map->bucket);
+        *map = (struct check_map){0};
 }

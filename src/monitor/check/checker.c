@@ -36,7 +36,7 @@ static void free_last_trap(struct probe_outcome *past)
 
 /* Stores the last result that an outside program sent to a passive (`trap`) check. If allocation fails, the
  * previous result is kept. */
-static void set_last_trap(struct checker_entry *w, instant received_at, int detail, const char *message)
+static void set_last_trap(struct checker_entry *entry, instant received_at, int detail, const char *message)
 {
         struct probe_outcome *past = calloc(1, sizeof(*past));
 
@@ -45,63 +45,63 @@ static void set_last_trap(struct checker_entry *w, instant received_at, int deta
         past->trap_at = received_at;
         past->detail = detail;
         past->message = message == NULL ? NULL : strdup(message);
-        free_last_trap(w->last_trap);
-        w->last_trap = past;
+        free_last_trap(entry->last_trap);
+        entry->last_trap = past;
 }
 
-static void free_check_entry(struct checker_entry *w)
+static void free_check_entry(struct checker_entry *entry)
 {
-        if (w == NULL)
+        if (entry == NULL)
                 return;
-        free((char *)w->outcome.message);
-        free_last_trap(w->last_trap);
-        free(w->target);
-        free(w->check);
-        free(w);
+        free((char *)entry->outcome.message);
+        free_last_trap(entry->last_trap);
+        free(entry->target);
+        free(entry->check);
+        free(entry);
 }
 
-static void set_outcome(struct checker_entry *w, const struct probe_outcome *o, const char *message)
+static void set_outcome(struct checker_entry *entry, const struct probe_outcome *o, const char *message)
 {
-        free((char *)w->outcome.message);
-        w->outcome = *o;
-        w->outcome.message = message == NULL || message[0] == '\0' ? NULL : strdup(message);
+        free((char *)entry->outcome.message);
+        entry->outcome = *o;
+        entry->outcome.message = message == NULL || message[0] == '\0' ? NULL : strdup(message);
 }
 
-static void fill_result(const struct checker_entry *w, bool changed, struct check_result *ret_result,
+static void fill_result(const struct checker_entry *entry, bool changed, struct check_result *ret_result,
                         char text[static REASON_TEXT_SIZE])
 {
-        *ret_result =
-                (struct check_result){.state = w->health.state,
-                                      .changed = changed,
-                                      .cannot_probe = w->health.state == CHECK_STATE_UNKNOWN &&
-                                                      w->health.inconclusive_count >= w->fall,
-                                      .since = w->health.since,
-                                      .probed_at = w->probed_at,
-                                      .reason = w->outcome.reason,
-                                      .detail = w->outcome.detail,
-                                      .duration = w->outcome.duration,
-                                      .trap_at = w->outcome.trap_at,
-                                      .failures = w->outcome.failures,
-                                      .message = w->outcome.message,
-                                      .text = probe_format_outcome(&w->outcome, w->target, w->timeout, text)};
+        *ret_result = (struct check_result){
+                .state = entry->health.state,
+                .changed = changed,
+                .cannot_probe = entry->health.state == CHECK_STATE_UNKNOWN &&
+                                entry->health.inconclusive_count >= entry->fall,
+                .since = entry->health.since,
+                .probed_at = entry->probed_at,
+                .reason = entry->outcome.reason,
+                .detail = entry->outcome.detail,
+                .duration = entry->outcome.duration,
+                .trap_at = entry->outcome.trap_at,
+                .failures = entry->outcome.failures,
+                .message = entry->outcome.message,
+                .text = probe_format_outcome(&entry->outcome, entry->target, entry->timeout, text)};
 }
 
-static void deliver_result(struct checker *c, const struct checker_entry *w, bool changed)
+static void deliver_result(struct checker *c, const struct checker_entry *entry, bool changed)
 {
         struct check_result result;
         char text[REASON_TEXT_SIZE];
 
         if (changed)
                 checker_schedule_save(c);
-        fill_result(w, changed, &result, text);
-        c->on_result(c->user, w->id, &result);
+        fill_result(entry, changed, &result, text);
+        c->on_result(c->user, entry->id, &result);
 }
 
 static void discard_unsent_stop_packets(struct checker *c)
 {
-        struct checker_entry *w;
+        struct checker_entry *entry;
 
-        for (uint32_t id = 0; (w = check_map_next(&c->stopping, &id)) != NULL;)
+        for (uint32_t id = 0; (entry = check_map_next(&c->stopping, &id)) != NULL;)
                 free_check_entry(check_map_remove(&c->stopping, id));
 }
 
@@ -111,19 +111,21 @@ static void mark_all_checks_unknown(struct checker *c, int error)
 {
         bool at_max_backoff = supervised_next_restart_delay(&c->helper).us == CHECKER_RESTART_BACKOFF.max.us;
         instant now = instant_now();
-        struct checker_entry *w;
+        struct checker_entry *entry;
 
-        for (uint32_t id = 0; (w = check_map_next(&c->checks, &id)) != NULL; id++) {
-                bool changed = w->health.state != CHECK_STATE_UNKNOWN;
-                bool reported = w->outcome.reason == REASON_NO_CHECKER && w->outcome.detail == error &&
-                                (!at_max_backoff || w->health.inconclusive_count >= w->fall);
+        for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != NULL; id++) {
+                bool changed = entry->health.state != CHECK_STATE_UNKNOWN;
+                bool reported = entry->outcome.reason == REASON_NO_CHECKER &&
+                                entry->outcome.detail == error &&
+                                (!at_max_backoff || entry->health.inconclusive_count >= entry->fall);
 
-                w->health = changed ? check_health_new(now) : check_health_new(w->health.since);
-                w->health.inconclusive_count = at_max_backoff ? CHECK_HISTORY_MAX : 0;
-                set_outcome(w, &(struct probe_outcome){.reason = REASON_NO_CHECKER, .detail = error}, NULL);
-                w->start_sent = w->needs_stop = false;
+                entry->health = changed ? check_health_new(now) : check_health_new(entry->health.since);
+                entry->health.inconclusive_count = at_max_backoff ? CHECK_HISTORY_MAX : 0;
+                set_outcome(entry, &(struct probe_outcome){.reason = REASON_NO_CHECKER, .detail = error},
+                            NULL);
+                entry->start_sent = entry->needs_stop = false;
                 if (changed || !reported)
-                        deliver_result(c, w, changed);
+                        deliver_result(c, entry, changed);
         }
         c->first_unsent_id = 0;
 }
@@ -215,34 +217,34 @@ static bool send_packet(struct checker *c, const struct checker_packet *p)
 /* Sends the queued requests to stop and start checks to haven-checker. Returns true if all were sent. */
 static bool send_pending_packets(struct checker *c)
 {
-        struct checker_entry *w;
+        struct checker_entry *entry;
 
-        for (uint32_t id = 0; (w = check_map_next(&c->stopping, &id)) != NULL;) {
+        for (uint32_t id = 0; (entry = check_map_next(&c->stopping, &id)) != NULL;) {
                 struct checker_packet p = {.type = PACKET_STOP, .id = id};
 
                 if (!send_packet(c, &p))
                         return false;
                 free_check_entry(check_map_remove(&c->stopping, id));
         }
-        for (; (w = check_map_next(&c->checks, &c->first_unsent_id)) != NULL; c->first_unsent_id++) {
+        for (; (entry = check_map_next(&c->checks, &c->first_unsent_id)) != NULL; c->first_unsent_id++) {
                 struct checker_packet p = {.type = PACKET_START,
-                                           .id = w->id,
-                                           .generation = w->generation,
-                                           .health = w->health,
-                                           .failures_to_report = w->failures_to_report,
-                                           .check = w->check,
-                                           .check_size = w->check_size};
+                                           .id = entry->id,
+                                           .generation = entry->generation,
+                                           .health = entry->health,
+                                           .failures_to_report = entry->failures_to_report,
+                                           .check = entry->check,
+                                           .check_size = entry->check_size};
 
-                if (w->start_sent)
+                if (entry->start_sent)
                         continue;
-                if (w->last_trap != NULL)
-                        p.outcome = *w->last_trap;
-                if (w->last_trap != NULL && w->last_trap->message != NULL)
-                        text_copy(p.message, sizeof(p.message), w->last_trap->message);
-                p.outcome.failures = w->outcome.failures;
+                if (entry->last_trap != NULL)
+                        p.outcome = *entry->last_trap;
+                if (entry->last_trap != NULL && entry->last_trap->message != NULL)
+                        text_copy(p.message, sizeof(p.message), entry->last_trap->message);
+                p.outcome.failures = entry->outcome.failures;
                 if (!send_packet(c, &p))
                         return false;
-                w->start_sent = w->needs_stop = true;
+                entry->start_sent = entry->needs_stop = true;
         }
         c->first_unsent_id = UINT32_MAX;
         return true;
@@ -284,32 +286,33 @@ static bool has_valid_type_and_timestamps(const struct checker_packet *p, instan
 
 static void handle_report(struct checker *c, const struct checker_packet *p)
 {
-        struct checker_entry *w = check_map_find(&c->checks, p->id);
+        struct checker_entry *entry = check_map_find(&c->checks, p->id);
         bool changed;
 
-        if (w == NULL || w->generation != p->generation)
+        if (entry == NULL || entry->generation != p->generation)
                 /* The report is outdated: the check was stopped or redefined after the probe began. */
                 return;
-        changed = w->health.state != p->health.state;
-        w->health = p->health;
-        set_outcome(w, &p->outcome, p->message);
+        changed = entry->health.state != p->health.state;
+        entry->health = p->health;
+        set_outcome(entry, &p->outcome, p->message);
         if (p->outcome.trap_at.us != 0)
-                set_last_trap(w, p->outcome.trap_at, p->outcome.detail, p->message);
-        w->probed_at = p->probed_at;
-        deliver_result(c, w, changed);
+                set_last_trap(entry, p->outcome.trap_at, p->outcome.detail, p->message);
+        entry->probed_at = p->probed_at;
+        deliver_result(c, entry, changed);
 }
 
 /* Processes one entry of a batch of "result unchanged" reports. Batches are sent with a delay, so the entry
  * is ignored if a newer report for the check has already arrived, or if the check has been replaced. */
 static void handle_unchanged_report(struct checker *c, const struct unchanged_report *s)
 {
-        struct checker_entry *w = check_map_find(&c->checks, s->id);
+        struct checker_entry *entry = check_map_find(&c->checks, s->id);
 
-        if (w == NULL || w->generation != s->generation || instant_before(s->probed_at, w->probed_at))
+        if (entry == NULL || entry->generation != s->generation ||
+            instant_before(s->probed_at, entry->probed_at))
                 return;
-        w->probed_at = s->probed_at;
-        w->outcome.duration = s->duration;
-        deliver_result(c, w, false);
+        entry->probed_at = s->probed_at;
+        entry->outcome.duration = s->duration;
+        deliver_result(c, entry, false);
 }
 
 /* Processes a packet from haven-checker. Returns the number of checks that it reports on, but at least 1, so
@@ -393,14 +396,14 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
 
 void checker_free(struct checker *c)
 {
-        struct checker_entry *w;
+        struct checker_entry *entry;
 
         if (c == NULL)
                 return;
         if (uv_is_active((uv_handle_t *)c->autosave_timer))
                 checker_save_states(c, c->autosave_path);
         checker_free(c->user_checker);
-        for (uint32_t id = 0; (w = check_map_next(&c->checks, &id)) != NULL;)
+        for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != NULL;)
                 free_check_entry(check_map_remove(&c->checks, id));
         supervised_stop(&c->helper, 0);
         start_or_stop_checker_process(c);
@@ -414,12 +417,12 @@ void checker_free(struct checker *c)
 }
 
 /* Computes the 64-bit FNV-1a hash of the check's definition without its timing settings. */
-uint64_t checker_hash_check_definition(const struct checker_entry *w)
+uint64_t checker_hash_check_definition(const struct checker_entry *entry)
 {
         uint64_t hash = 14695981039346656037U;
 
-        for (size_t i = w->timing_size; i < w->check_size; i++)
-                hash = (hash ^ w->check[i]) * 1099511628211U;
+        for (size_t i = entry->timing_size; i < entry->check_size; i++)
+                hash = (hash ^ entry->check[i]) * 1099511628211U;
         return hash;
 }
 
@@ -440,7 +443,7 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
 {
         uint8_t bytes[CHECK_ENCODED_MAX];
         char target[CHECK_TARGET_SIZE];
-        struct checker_entry *w;
+        struct checker_entry *entry;
         size_t common_size;
         int n = config_check_encode(check, bytes, &common_size);
 
@@ -449,100 +452,100 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
         if (check->rise < 1 || check->rise > CHECK_HISTORY_MAX || check->fall < 1 ||
             check->fall > CHECK_HISTORY_MAX)
                 return -EINVAL;
-        w = calloc(1, sizeof(*w));
-        if (w == NULL)
+        entry = calloc(1, sizeof(*entry));
+        if (entry == NULL)
                 return -ENOMEM;
-        w->id = id;
-        w->check = malloc((size_t)n);
-        w->target = strdup(config_check_format_target(check, target));
-        if (w->check == NULL || w->target == NULL) {
-                free_check_entry(w);
+        entry->id = id;
+        entry->check = malloc((size_t)n);
+        entry->target = strdup(config_check_format_target(check, target));
+        if (entry->check == NULL || entry->target == NULL) {
+                free_check_entry(entry);
                 return -ENOMEM;
         }
-        memcpy(w->check, bytes, (size_t)n);
-        w->check_size = (size_t)n;
-        w->timing_size = common_size;
-        w->timeout = check->timeout;
-        w->fall = check->fall;
-        w->outcome.reason = REASON_PENDING;
-        w->probed_at = INSTANT_LONG_AGO;
-        *ret_wanted = w;
+        memcpy(entry->check, bytes, (size_t)n);
+        entry->check_size = (size_t)n;
+        entry->timing_size = common_size;
+        entry->timeout = check->timeout;
+        entry->fall = check->fall;
+        entry->outcome.reason = REASON_PENDING;
+        entry->probed_at = INSTANT_LONG_AGO;
+        *ret_wanted = entry;
         return 0;
 }
 
-/* Adds the check `w`, replacing any check with the same ID. The old check's state is kept if only the timing
+/* Adds the check `entry`, replacing any check with the same ID. The old check's state is kept if only the timing
  * settings differ. */
-static int replace_check_entry(struct checker *c, struct checker_entry *w, span interval)
+static int replace_check_entry(struct checker *c, struct checker_entry *entry, span interval)
 {
-        struct checker_entry *old = check_map_remove(&c->checks, w->id);
+        struct checker_entry *old = check_map_remove(&c->checks, entry->id);
         /* If a STOP packet for this ID is still pending, cancel it. The coming START packet replaces the old
          * check anyway. */
-        struct checker_entry *stopping = check_map_remove(&c->stopping, w->id);
+        struct checker_entry *stopping = check_map_remove(&c->stopping, entry->id);
 
-        w->needs_stop = stopping != NULL || (old != NULL && old->needs_stop);
-        w->failures_to_report = old != NULL ? old->failures_to_report : 0;
+        entry->needs_stop = stopping != NULL || (old != NULL && old->needs_stop);
+        entry->failures_to_report = old != NULL ? old->failures_to_report : 0;
         free_check_entry(stopping);
         if (old == NULL) {
-                w->health = checker_take_saved_state(c, w, interval);
-        } else if (is_same_except_timing(old, w)) {
-                w->health = old->health;
-                w->outcome = old->outcome;
-                w->probed_at = old->probed_at;
-                w->last_trap = old->last_trap;
+                entry->health = checker_take_saved_state(c, entry, interval);
+        } else if (is_same_except_timing(old, entry)) {
+                entry->health = old->health;
+                entry->outcome = old->outcome;
+                entry->probed_at = old->probed_at;
+                entry->last_trap = old->last_trap;
                 old->outcome.message = NULL;
                 old->last_trap = NULL;
         } else {
-                w->health = check_health_new(instant_now());
+                entry->health = check_health_new(instant_now());
         }
         free_check_entry(old);
-        return check_map_put(&c->checks, w->id, w);
+        return check_map_put(&c->checks, entry->id, entry);
 }
 
 /* Schedules a START packet for the check. The check gets a new generation number, which haven-checker repeats
  * in its reports, so that late reports about the previous definition can be recognized and ignored. */
-static void queue_start_packet(struct checker *c, struct checker_entry *w)
+static void queue_start_packet(struct checker *c, struct checker_entry *entry)
 {
-        w->start_sent = false;
-        w->generation = ++c->last_generation;
-        if (w->id < c->first_unsent_id)
-                c->first_unsent_id = w->id;
+        entry->start_sent = false;
+        entry->generation = ++c->last_generation;
+        if (entry->id < c->first_unsent_id)
+                c->first_unsent_id = entry->id;
         start_or_stop_checker_process(c);
 }
 
 static int start_check(struct checker *c, uint32_t id, const struct config_check *check)
 {
-        struct checker_entry *w = NULL;
+        struct checker_entry *entry = NULL;
         const struct checker_entry *old = check_map_find(&c->checks, id);
-        int r = new_check_entry(id, check, &w);
+        int r = new_check_entry(id, check, &entry);
 
         if (r != 0)
                 return r;
-        if (old != NULL && is_same_except_timing(old, w) && has_same_timing(old, w)) {
-                free_check_entry(w);
+        if (old != NULL && is_same_except_timing(old, entry) && has_same_timing(old, entry)) {
+                free_check_entry(entry);
                 return 0;
         }
-        r = replace_check_entry(c, w, check->interval);
+        r = replace_check_entry(c, entry, check->interval);
         if (r != 0) {
-                free_check_entry(w);
+                free_check_entry(entry);
                 return r;
         }
-        queue_start_packet(c, w);
+        queue_start_packet(c, entry);
         return 0;
 }
 
 static void stop_check(struct checker *c, uint32_t id)
 {
-        struct checker_entry *w = c == NULL ? NULL : check_map_remove(&c->checks, id);
+        struct checker_entry *entry = c == NULL ? NULL : check_map_remove(&c->checks, id);
 
-        if (w == NULL)
+        if (entry == NULL)
                 return;
         /* Rewrite the file of saved states without this check. Its state would be wrong later, because
          * another node may run the check in the meantime. */
         checker_schedule_save(c);
         /* Queue a STOP packet only if a running haven-checker knows the check. If that queue is full, the
          * packet is omitted. That is safe, because reports about a stopped check are ignored. */
-        if (!c->helper.running || !w->needs_stop || check_map_put(&c->stopping, id, w) != 0)
-                free_check_entry(w);
+        if (!c->helper.running || !entry->needs_stop || check_map_put(&c->stopping, id, entry) != 0)
+                free_check_entry(entry);
         start_or_stop_checker_process(c);
 }
 
@@ -565,24 +568,24 @@ int checker_start_check(struct checker *c, uint32_t id, const struct config_chec
 void checker_restore_trap(struct checker *c, uint32_t id, instant received_at, int detail,
                           const char *message)
 {
-        struct checker_entry *w = check_map_find(&c->checks, id);
+        struct checker_entry *entry = check_map_find(&c->checks, id);
 
-        if (w != NULL && !w->start_sent &&
-            (w->last_trap == NULL || instant_before(w->last_trap->trap_at, received_at)))
-                set_last_trap(w, received_at, detail, message);
+        if (entry != NULL && !entry->start_sent &&
+            (entry->last_trap == NULL || instant_before(entry->last_trap->trap_at, received_at)))
+                set_last_trap(entry, received_at, detail, message);
 }
 
 void checker_report_each_failure(struct checker *c, uint32_t id, int failures)
 {
-        struct checker_entry *w = check_map_find(&c->checks, id);
+        struct checker_entry *entry = check_map_find(&c->checks, id);
 
-        if (w == NULL && c->user_checker != NULL)
+        if (entry == NULL && c->user_checker != NULL)
                 checker_report_each_failure(c->user_checker, id, failures);
-        if (w == NULL || w->failures_to_report == failures)
+        if (entry == NULL || entry->failures_to_report == failures)
                 return;
-        w->failures_to_report = failures;
-        if (w->start_sent)
-                queue_start_packet(c, w);
+        entry->failures_to_report = failures;
+        if (entry->start_sent)
+                queue_start_packet(c, entry);
 }
 
 void checker_stop_check(struct checker *c, uint32_t id)
@@ -594,11 +597,11 @@ void checker_stop_check(struct checker *c, uint32_t id)
 bool checker_get_result(const struct checker *c, uint32_t id, struct check_result *ret_result,
                         char text[static REASON_TEXT_SIZE])
 {
-        const struct checker_entry *w = check_map_find(&c->checks, id);
+        const struct checker_entry *entry = check_map_find(&c->checks, id);
 
-        if (w == NULL)
+        if (entry == NULL)
                 return c->user_checker != NULL && checker_get_result(c->user_checker, id, ret_result, text);
-        fill_result(w, false, ret_result, text);
+        fill_result(entry, false, ret_result, text);
         return true;
 }
 

@@ -71,7 +71,7 @@ struct checker {
 };
 
 /* Returns a hash of the settings that must be equal for a saved state to apply to a check. */
-uint64_t checker_hash_check_definition(const struct checker_entry *w);
+uint64_t checker_hash_check_definition(const struct checker_entry *entry);
 void checker_free_saved_states(struct checker *c);
 /* Schedules a rewrite of the file of saved check states. Call this when the state of a check has changed. */
 void checker_schedule_save(struct checker *c);
@@ -79,4 +79,5 @@ void checker_schedule_save(struct checker *c);
  * whole file if a state has changed. */
 void checker_refresh_state_file(struct checker *c);
 /* Returns the initial state of a new check: the saved state if it is recent enough, and otherwise unknown. */
-struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *w, span interval);
+struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *entry,
+                                             span interval);

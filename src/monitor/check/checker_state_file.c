@@ -49,7 +49,7 @@ static int write_state_file(const struct checker *c, const char *path)
         size_t count = c->checks.count + (c->user_checker != NULL ? c->user_checker->checks.count : 0);
         size_t size = HEADER_SIZE + count * ENTRY_SIZE;
         char boot[BOOT_ID_SIZE];
-        struct checker_entry *w;
+        struct checker_entry *entry;
         struct writer to;
         uint8_t *bytes;
         int r = read_boot_id(boot);
@@ -65,10 +65,10 @@ static int write_state_file(const struct checker *c, const char *path)
         writer_put_u64(&to, (uint64_t)instant_now().us);
         writer_put_u32(&to, (uint32_t)count);
         for (const struct checker *each = c; each != NULL; each = each->user_checker)
-                for (uint32_t id = 0; (w = check_map_next(&each->checks, &id)) != NULL; id++) {
-                        writer_put_u32(&to, w->id);
-                        writer_put_u64(&to, checker_hash_check_definition(w));
-                        check_health_encode(&to, &w->health);
+                for (uint32_t id = 0; (entry = check_map_next(&each->checks, &id)) != NULL; id++) {
+                        writer_put_u32(&to, entry->id);
+                        writer_put_u64(&to, checker_hash_check_definition(entry));
+                        check_health_encode(&to, &entry->health);
                 }
         r = file_replace(path, bytes, (size_t)(to.at - bytes), 0600);
         free(bytes);
@@ -137,13 +137,14 @@ void checker_free_saved_states(struct checker *c)
         check_map_free(&c->saved);
 }
 
-struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *w, span interval)
+struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *entry,
+                                             span interval)
 {
-        struct saved_check_state *saved = check_map_remove(&get_main_checker(c)->saved, w->id);
+        struct saved_check_state *saved = check_map_remove(&get_main_checker(c)->saved, entry->id);
         instant now = instant_now();
         struct check_health health = check_health_new(now);
 
-        if (saved != NULL && saved->identity == checker_hash_check_definition(w) &&
+        if (saved != NULL && saved->identity == checker_hash_check_definition(entry) &&
             instant_before(now, instant_add(get_main_checker(c)->saved_at,
                                             span_max(saved_state_lifetime, interval))))
                 health = saved->health;

@@ -42,7 +42,8 @@ struct probe_result {
 
 /* Formats the details of a result. The arguments may be untrusted, because the text is sanitized with
  * text_sanitize() and truncated. */
-void probe_set_message(struct probe_result *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void probe_set_message(struct probe_result *result, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 
 typedef void probe_done_fn(void *user, const struct probe_result *result);
 
@@ -84,7 +85,7 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
 /* Connects to a Unix stream socket without blocking. Returns the socket or a negative errno. */
 int probe_connect_unix(const char *path);
 /* Stores the result of a probe that could not connect to a Unix socket. `error` is a positive errno. */
-void probe_set_unix_error(struct probe_result *e, int error);
+void probe_set_unix_error(struct probe_result *result, int error);
 
 /* Marks the struct probe_ops of a check type in a shared object. */
 #define PROBE_EXPORT __attribute__((visibility("default")))

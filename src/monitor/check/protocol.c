@@ -12,26 +12,26 @@ bool checker_needs_user_switch(const struct config_check *check)
         return check->type == CHECK_COMMAND && check->command.user != NULL;
 }
 
-void check_health_encode(struct writer *w, const struct check_health *v)
+void check_health_encode(struct writer *w, const struct check_health *health)
 {
-        writer_put_u8(w, (uint8_t)v->state);
-        writer_put_u64(w, (uint64_t)v->since.us);
-        writer_put_u64(w, v->history);
-        writer_put_u8(w, v->history_length);
-        writer_put_u8(w, v->inconclusive_count);
+        writer_put_u8(w, (uint8_t)health->state);
+        writer_put_u64(w, (uint64_t)health->since.us);
+        writer_put_u64(w, health->history);
+        writer_put_u8(w, health->history_length);
+        writer_put_u8(w, health->inconclusive_count);
 }
 
-void check_health_decode(struct reader *r, struct check_health *v)
+void check_health_decode(struct reader *r, struct check_health *health)
 {
         uint8_t state = reader_get_u8(r);
 
-        v->state = (enum check_state)state;
-        v->since.us = (int64_t)reader_get_u64(r);
-        v->history = reader_get_u64(r);
-        v->history_length = reader_get_u8(r);
-        v->inconclusive_count = reader_get_u8(r);
-        if (state >= CHECK_STATE_COUNT || v->since.us < 0 || v->history_length > CHECK_HISTORY_MAX ||
-            v->inconclusive_count > CHECK_HISTORY_MAX)
+        health->state = (enum check_state)state;
+        health->since.us = (int64_t)reader_get_u64(r);
+        health->history = reader_get_u64(r);
+        health->history_length = reader_get_u8(r);
+        health->inconclusive_count = reader_get_u8(r);
+        if (state >= CHECK_STATE_COUNT || health->since.us < 0 ||
+            health->history_length > CHECK_HISTORY_MAX || health->inconclusive_count > CHECK_HISTORY_MAX)
                 r->failed = true;
 }
 

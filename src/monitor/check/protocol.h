@@ -66,5 +66,5 @@ struct reader;
 struct writer;
 /* check_health_encode() encodes the state of a check, and check_health_decode() decodes it. The format is
  * used both in packets and in the file of saved states. */
-void check_health_encode(struct writer *w, const struct check_health *v);
-void check_health_decode(struct reader *r, struct check_health *v);
+void check_health_encode(struct writer *w, const struct check_health *health);
+void check_health_decode(struct reader *r, struct check_health *health);

@@ -57,23 +57,23 @@ struct alert_state {
 
 struct alert_state *alert_state_new(uint32_t author, uint64_t instance)
 {
-        struct alert_state *b = calloc(1, sizeof(*b));
+        struct alert_state *state = calloc(1, sizeof(*state));
 
-        if (b == NULL)
+        if (state == NULL)
                 return NULL;
-        b->author = author;
-        b->instance = instance != 0 ? instance : 1;
-        return b;
+        state->author = author;
+        state->instance = instance != 0 ? instance : 1;
+        return state;
 }
 
-void alert_state_free(struct alert_state *b)
+void alert_state_free(struct alert_state *state)
 {
-        if (b == NULL)
+        if (state == NULL)
                 return;
-        for (size_t i = 0; i < b->count; i++)
-                free(b->record[i]);
-        free(b->record);
-        free(b);
+        for (size_t i = 0; i < state->count; i++)
+                free(state->record[i]);
+        free(state->record);
+        free(state);
 }
 
 uint64_t alert_state_key(enum alert_record_type kind, const char *name)
@@ -87,14 +87,14 @@ uint64_t alert_state_key(enum alert_record_type kind, const char *name)
 }
 
 /* Returns the index of the key, or the index at which it would be inserted. */
-static size_t lower_bound(const struct alert_state *b, uint64_t key)
+static size_t lower_bound(const struct alert_state *state, uint64_t key)
 {
-        size_t low = 0, high = b->count;
+        size_t low = 0, high = state->count;
 
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
 
-                if (b->record[middle]->key < key)
+                if (state->record[middle]->key < key)
                         low = middle + 1;
                 else
                         high = middle;
@@ -102,143 +102,147 @@ static size_t lower_bound(const struct alert_state *b, uint64_t key)
         return low;
 }
 
-static struct alert_record *find_record(const struct alert_state *b, uint64_t key)
+static struct alert_record *find_record(const struct alert_state *state, uint64_t key)
 {
-        size_t i = lower_bound(b, key);
+        size_t i = lower_bound(state, key);
 
-        return i < b->count && b->record[i]->key == key ? b->record[i] : NULL;
+        return i < state->count && state->record[i]->key == key ? state->record[i] : NULL;
 }
 
-static void remove_record_at(struct alert_state *b, size_t i)
+static void remove_record_at(struct alert_state *state, size_t i)
 {
-        free(b->record[i]);
-        memmove(&b->record[i], &b->record[i + 1], (b->count - i - 1) * sizeof(struct alert_record *));
-        b->count--;
+        free(state->record[i]);
+        memmove(&state->record[i], &state->record[i + 1],
+                (state->count - i - 1) * sizeof(struct alert_record *));
+        state->count--;
 }
 
 /* Drops the expired tombstones, and the oldest one if there are too many. */
-static void prune_tombstones(struct alert_state *b, uint32_t wall)
+static void prune_tombstones(struct alert_state *state, uint32_t wall)
 {
         size_t marks = 0, oldest = 0;
 
-        for (size_t i = b->count; i-- > 0;) {
-                const struct alert_record *r = b->record[i];
+        for (size_t i = state->count; i-- > 0;) {
+                const struct alert_record *r = state->record[i];
 
                 if (!r->erased)
                         continue;
                 if (wall > r->wall_s && wall - r->wall_s > ALERT_STATE_TOMBSTONE_TTL_S) {
-                        remove_record_at(b, i);
+                        remove_record_at(state, i);
                         oldest--; /* The entries after `i` have moved down by one. */
                         continue;
                 }
-                if (marks++ == 0 || r->wall_s < b->record[oldest]->wall_s)
+                if (marks++ == 0 || r->wall_s < state->record[oldest]->wall_s)
                         oldest = i;
         }
         if (marks > ALERT_STATE_TOMBSTONES_MAX)
-                remove_record_at(b, oldest);
+                remove_record_at(state, oldest);
 }
 
 /* Stores a copy of a record, replacing any earlier version. Returns NULL if out of memory. */
-static struct alert_record *store_record(struct alert_state *b, const struct alert_record *like,
+static struct alert_record *store_record(struct alert_state *state, const struct alert_record *like,
                                          const void *bytes, int8_t from)
 {
-        size_t i = lower_bound(b, like->key);
-        bool there = i < b->count && b->record[i]->key == like->key;
+        size_t i = lower_bound(state, like->key);
+        bool there = i < state->count && state->record[i]->key == like->key;
         struct alert_record *r = malloc(sizeof(*r) + like->size);
 
         if (r == NULL)
                 return NULL;
-        if (!there && b->count == b->capacity) {
-                size_t capacity = b->capacity ? b->capacity * 2 : 64;
-                struct alert_record **grown = realloc(b->record, capacity * sizeof(struct alert_record *));
+        if (!there && state->count == state->capacity) {
+                size_t capacity = state->capacity ? state->capacity * 2 : 64;
+                struct alert_record **grown =
+                        realloc(state->record, capacity * sizeof(struct alert_record *));
 
                 if (grown == NULL) {
                         free(r);
                         return NULL;
                 }
-                b->record = grown;
-                b->capacity = capacity;
+                state->record = grown;
+                state->capacity = capacity;
         }
         *r = *like;
         r->from_peer = from;
-        r->seq = ++b->seq;
+        r->seq = ++state->seq;
         if (like->size > 0)
                 memcpy(r->bytes, bytes, like->size);
         if (there) {
-                free(b->record[i]);
+                free(state->record[i]);
         } else {
-                memmove(&b->record[i + 1], &b->record[i], (b->count - i) * sizeof(struct alert_record *));
-                b->count++;
+                memmove(&state->record[i + 1], &state->record[i],
+                        (state->count - i) * sizeof(struct alert_record *));
+                state->count++;
         }
-        b->record[i] = r;
+        state->record[i] = r;
         return r;
 }
 
-int alert_state_put(struct alert_state *b, uint64_t key, enum alert_record_type kind, const void *bytes,
+int alert_state_put(struct alert_state *state, uint64_t key, enum alert_record_type kind, const void *bytes,
                     size_t n, uint32_t wall)
 {
-        const struct alert_record *old = find_record(b, key);
-        struct alert_record fresh = {.key = key, .type = (uint8_t)kind, .author = b->author, .wall_s = wall};
+        const struct alert_record *old = find_record(state, key);
+        struct alert_record fresh = {
+                .key = key, .type = (uint8_t)kind, .author = state->author, .wall_s = wall};
 
         if (n > ALERT_STATE_VALUE_MAX)
                 return -EMSGSIZE;
         if (old != NULL && !old->erased && old->size == n && memcmp(old->bytes, bytes, n) == 0)
                 return -EALREADY;
-        if (old == NULL && b->count >= ALERT_STATE_RECORDS_MAX)
+        if (old == NULL && state->count >= ALERT_STATE_RECORDS_MAX)
                 return -ENOSPC;
-        fresh.clock = ++b->clock;
+        fresh.clock = ++state->clock;
         fresh.size = (uint16_t)n;
-        return store_record(b, &fresh, bytes, -1) != NULL ? 0 : -ENOMEM;
+        return store_record(state, &fresh, bytes, -1) != NULL ? 0 : -ENOMEM;
 }
 
-void alert_state_erase(struct alert_state *b, uint64_t key, uint32_t wall)
+void alert_state_erase(struct alert_state *state, uint64_t key, uint32_t wall)
 {
-        const struct alert_record *old = find_record(b, key);
-        struct alert_record mark = {.key = key, .erased = true, .author = b->author, .wall_s = wall};
+        const struct alert_record *old = find_record(state, key);
+        struct alert_record mark = {.key = key, .erased = true, .author = state->author, .wall_s = wall};
 
         if (old == NULL || old->erased)
                 return;
         mark.type = old->type;
-        mark.clock = ++b->clock;
-        store_record(b, &mark, NULL, -1);
-        prune_tombstones(b, wall);
+        mark.clock = ++state->clock;
+        store_record(state, &mark, NULL, -1);
+        prune_tombstones(state, wall);
 }
 
-const struct alert_record *alert_state_get(const struct alert_state *b, uint64_t key)
+const struct alert_record *alert_state_get(const struct alert_state *state, uint64_t key)
 {
-        const struct alert_record *r = find_record(b, key);
+        const struct alert_record *r = find_record(state, key);
 
         return r != NULL && !r->erased ? r : NULL;
 }
 
-bool alert_state_is_erased(const struct alert_state *b, uint64_t key)
+bool alert_state_is_erased(const struct alert_state *state, uint64_t key)
 {
-        const struct alert_record *r = find_record(b, key);
+        const struct alert_record *r = find_record(state, key);
 
         return r != NULL && r->erased;
 }
 
-const struct alert_record *alert_state_next_record(const struct alert_state *b, enum alert_record_type kind,
-                                                   uint64_t from)
+const struct alert_record *alert_state_next_record(const struct alert_state *state,
+                                                   enum alert_record_type kind, uint64_t from)
 {
-        for (size_t i = lower_bound(b, from); i < b->count; i++)
-                if (b->record[i]->type == kind && !b->record[i]->erased)
-                        return b->record[i];
+        for (size_t i = lower_bound(state, from); i < state->count; i++)
+                if (state->record[i]->type == kind && !state->record[i]->erased)
+                        return state->record[i];
         return NULL;
 }
 
-size_t alert_state_count(const struct alert_state *b, enum alert_record_type kind)
+size_t alert_state_count(const struct alert_state *state, enum alert_record_type kind)
 {
         size_t n = 0;
 
-        for (size_t i = 0; i < b->count; i++)
-                n += b->record[i]->type == kind && !b->record[i]->erased;
+        for (size_t i = 0; i < state->count; i++)
+                n += state->record[i]->type == kind && !state->record[i]->erased;
         return n;
 }
 
-uint32_t alert_state_sequence(const struct alert_state *b)
+uint32_t alert_state_sequence(const struct alert_state *state)
 {
-        return b->seq;
+        return state->seq;
 }
 
 /* --- Synchronization --- */
@@ -277,12 +281,13 @@ static bool decode_record(struct reader *from, struct alert_record *ret, const u
 
 /* Returns the next record to send to `peer`: the one with the lowest sequence number above `seq`. Records
  * that came from that peer are skipped. Returns NULL if there is none. */
-static const struct alert_record *next_record_for_peer(const struct alert_state *b, uint32_t seq, int peer)
+static const struct alert_record *next_record_for_peer(const struct alert_state *state, uint32_t seq,
+                                                       int peer)
 {
         const struct alert_record *best = NULL;
 
-        for (size_t i = 0; i < b->count; i++) {
-                const struct alert_record *r = b->record[i];
+        for (size_t i = 0; i < state->count; i++) {
+                const struct alert_record *r = state->record[i];
 
                 if (r->seq > seq && r->from_peer != peer && (best == NULL || r->seq < best->seq))
                         best = r;
@@ -290,35 +295,35 @@ static const struct alert_record *next_record_for_peer(const struct alert_state 
         return best;
 }
 
-size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes, size_t size)
+size_t alert_state_encode_update(struct alert_state *state, int peer, uint8_t *bytes, size_t size)
 {
         assert(peer >= 0 && peer < ALERT_STATE_PEERS_MAX && size >= ALERT_STATE_UPDATE_SIZE_MIN);
-        struct peer_sync_state *p = &b->peer[peer];
+        struct peer_sync_state *p = &state->peer[peer];
         const struct alert_record *r;
         uint32_t last = p->acked_seq;
         struct writer w;
 
-        if (p->instance != 0 && p->knows_our_instance && p->acked_seq == b->seq && !p->ack_pending)
+        if (p->instance != 0 && p->knows_our_instance && p->acked_seq == state->seq && !p->ack_pending)
                 return 0;
-        if (p->instance == 0 && b->seq == 0)
+        if (p->instance == 0 && state->seq == 0)
                 return 0; /* There are no records, and the peer has not made contact. */
         writer_init(&w, bytes + UPDATE_HEADER_SIZE, size - UPDATE_HEADER_SIZE);
-        while (p->instance != 0 && (r = next_record_for_peer(b, last, peer)) != NULL) {
+        while (p->instance != 0 && (r = next_record_for_peer(state, last, peer)) != NULL) {
                 if ((size_t)(w.end - w.at) < RECORD_HEADER_SIZE + (size_t)r->size)
                         break;
                 encode_record(&w, r);
                 last = r->seq;
         }
-        if (p->instance != 0 && next_record_for_peer(b, last, peer) == NULL)
-                last = b->seq;
+        if (p->instance != 0 && next_record_for_peer(state, last, peer) == NULL)
+                last = state->seq;
         size_t n = UPDATE_HEADER_SIZE + (size_t)(w.at - (bytes + UPDATE_HEADER_SIZE));
         writer_init(&w, bytes, UPDATE_HEADER_SIZE);
-        writer_put_u64(&w, b->instance);
+        writer_put_u64(&w, state->instance);
         writer_put_u64(&w, p->instance);
         writer_put_u32(&w, p->received_seq);
         writer_put_u32(&w, p->acked_seq);
         writer_put_u32(&w, last);
-        writer_put_u32(&w, b->seq);
+        writer_put_u32(&w, state->seq);
         p->ack_pending = false;
         return n;
 }
@@ -342,20 +347,21 @@ static bool are_records_valid(struct reader r)
         return true;
 }
 
-static void merge_records(struct alert_state *b, int8_t from, struct reader *r,
+static void merge_records(struct alert_state *state, int8_t from, struct reader *r,
                           alert_record_changed_fn *on_changed, void *user)
 {
         struct alert_record record;
         const uint8_t *value;
 
         while (reader_remaining(r) > 0 && decode_record(r, &record, &value)) {
-                const struct alert_record *old = find_record(b, record.key);
+                const struct alert_record *old = find_record(state, record.key);
 
-                if (record.clock > b->clock)
-                        b->clock = record.clock;
-                if (!is_newer_record(&record, old) || (old == NULL && b->count >= ALERT_STATE_RECORDS_MAX))
+                if (record.clock > state->clock)
+                        state->clock = record.clock;
+                if (!is_newer_record(&record, old) ||
+                    (old == NULL && state->count >= ALERT_STATE_RECORDS_MAX))
                         continue;
-                const struct alert_record *fresh = store_record(b, &record, value, from);
+                const struct alert_record *fresh = store_record(state, &record, value, from);
                 if (fresh != NULL && on_changed != NULL)
                         on_changed(user, fresh);
         }
@@ -363,22 +369,22 @@ static void merge_records(struct alert_state *b, int8_t from, struct reader *r,
 
 /* Resets the state of a peer that has restarted. Its sequence numbers start again, and it has acknowledged
  * nothing. */
-static void reset_peer_sync_state(struct alert_state *b, struct peer_sync_state *p, uint64_t instance,
+static void reset_peer_sync_state(struct alert_state *state, struct peer_sync_state *p, uint64_t instance,
                                   uint32_t whole)
 {
         /* The peer may have lost the records that it once sent, so they must be sent back too. */
-        for (size_t i = 0; i < b->count; i++)
-                if (b->record[i]->from_peer == p - b->peer)
-                        b->record[i]->from_peer = -1;
+        for (size_t i = 0; i < state->count; i++)
+                if (state->record[i]->from_peer == p - state->peer)
+                        state->record[i]->from_peer = -1;
         *p = (struct peer_sync_state){
-                .instance = instance, .initial_peer_seq = whole, .initial_local_seq = b->seq};
+                .instance = instance, .initial_peer_seq = whole, .initial_local_seq = state->seq};
 }
 
-int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *bytes, size_t n,
+int alert_state_merge_update(struct alert_state *state, int peer, const uint8_t *bytes, size_t n,
                              alert_record_changed_fn *on_changed, void *user)
 {
         assert(peer >= 0 && peer < ALERT_STATE_PEERS_MAX);
-        struct peer_sync_state *p = &b->peer[peer];
+        struct peer_sync_state *p = &state->peer[peer];
         struct reader r;
 
         reader_init(&r, bytes, n);
@@ -388,11 +394,11 @@ int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *byt
         if (r.failed || instance == 0 || base > last || last > whole || !are_records_valid(r))
                 return -EBADMSG;
         if (p->instance != instance) {
-                reset_peer_sync_state(b, p, instance, whole);
+                reset_peer_sync_state(state, p, instance, whole);
                 p->ack_pending = true;
         }
-        p->knows_our_instance = of_us == b->instance;
-        if (p->knows_our_instance && ack <= b->seq && ack > p->acked_seq)
+        p->knows_our_instance = of_us == state->instance;
+        if (p->knows_our_instance && ack <= state->seq && ack > p->acked_seq)
                 p->acked_seq = ack;
         if (!p->knows_our_instance)
                 /* Reply, so that the peer learns the instance ID of this node's current run. */
@@ -406,32 +412,32 @@ int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *byt
                 p->ack_pending = true;
         if (last > p->received_seq)
                 p->received_seq = last;
-        merge_records(b, (int8_t)peer, &r, on_changed, user);
+        merge_records(state, (int8_t)peer, &r, on_changed, user);
         return 0;
 }
 
-bool alert_state_is_peer_synced(const struct alert_state *b, int peer)
+bool alert_state_is_peer_synced(const struct alert_state *state, int peer)
 {
-        const struct peer_sync_state *p = &b->peer[peer];
+        const struct peer_sync_state *p = &state->peer[peer];
 
         return p->instance != 0 && p->knows_our_instance && p->received_seq >= p->initial_peer_seq &&
                p->acked_seq >= p->initial_local_seq;
 }
 
-bool alert_state_any_peer_has_record(const struct alert_state *b, const struct alert_record *record)
+bool alert_state_any_peer_has_record(const struct alert_state *state, const struct alert_record *record)
 {
         for (int i = 0; i < ALERT_STATE_PEERS_MAX; i++)
-                if (b->peer[i].instance != 0 &&
+                if (state->peer[i].instance != 0 &&
                     (record->from_peer == i ||
-                     (b->peer[i].knows_our_instance && b->peer[i].acked_seq >= record->seq)))
+                     (state->peer[i].knows_our_instance && state->peer[i].acked_seq >= record->seq)))
                         return true;
         return false;
 }
 
-bool alert_state_peer_has_record(const struct alert_state *b, uint64_t key, int peer)
+bool alert_state_peer_has_record(const struct alert_state *state, uint64_t key, int peer)
 {
-        const struct alert_record *r = find_record(b, key);
-        const struct peer_sync_state *p = &b->peer[peer];
+        const struct alert_record *r = find_record(state, key);
+        const struct peer_sync_state *p = &state->peer[peer];
 
         return r == NULL || r->from_peer == peer ||
                (p->instance != 0 && p->knows_our_instance && p->acked_seq >= r->seq);
@@ -452,23 +458,23 @@ static uint64_t compute_checksum(const uint8_t *bytes, size_t n)
         return hash;
 }
 
-int alert_state_encode(const struct alert_state *b, uint8_t **ret_bytes, size_t *ret_n)
+int alert_state_encode(const struct alert_state *state, uint8_t **ret_bytes, size_t *ret_n)
 {
         size_t size = FILE_HEADER_SIZE + 8;
         struct writer w;
 
-        for (size_t i = 0; i < b->count; i++)
-                size += RECORD_HEADER_SIZE + b->record[i]->size;
+        for (size_t i = 0; i < state->count; i++)
+                size += RECORD_HEADER_SIZE + state->record[i]->size;
         uint8_t *bytes = malloc(size);
         if (bytes == NULL)
                 return -ENOMEM;
         writer_init(&w, bytes, size);
         writer_put_u32(&w, FILE_MAGIC);
         writer_put_u8(&w, FILE_VERSION);
-        writer_put_u64(&w, b->clock);
-        writer_put_u32(&w, (uint32_t)b->count);
-        for (size_t i = 0; i < b->count; i++)
-                encode_record(&w, b->record[i]);
+        writer_put_u64(&w, state->clock);
+        writer_put_u32(&w, (uint32_t)state->count);
+        for (size_t i = 0; i < state->count; i++)
+                encode_record(&w, state->record[i]);
         writer_put_u64(&w, compute_checksum(bytes, (size_t)(w.at - bytes)));
         assert(!w.failed);
         *ret_bytes = bytes;
@@ -476,11 +482,11 @@ int alert_state_encode(const struct alert_state *b, uint8_t **ret_bytes, size_t 
         return 0;
 }
 
-int alert_state_decode(struct alert_state *b, const uint8_t *bytes, size_t n)
+int alert_state_decode(struct alert_state *state, const uint8_t *bytes, size_t n)
 {
         struct reader r, end;
 
-        assert(b->count == 0);
+        assert(state->count == 0);
         if (n < FILE_HEADER_SIZE + 8)
                 return -EBADMSG;
         reader_init(&end, bytes + n - 8, 8);
@@ -492,7 +498,7 @@ int alert_state_decode(struct alert_state *b, const uint8_t *bytes, size_t n)
         (void)reader_get_u32(&r);
         if (clock >= UINT64_MAX / 2 || !are_records_valid(r))
                 return -EBADMSG;
-        b->clock = clock;
-        merge_records(b, -1, &r, NULL, NULL);
+        state->clock = clock;
+        merge_records(state, -1, &r, NULL, NULL);
         return 0;
 }

@@ -64,52 +64,52 @@ struct alert_state;
 /* Creates an empty alert state. `author` is the text_hash() of this node's name. `instance` must differ at
  * each start, so that peers can tell that this node has restarted. Returns NULL if out of memory. */
 struct alert_state *alert_state_new(uint32_t author, uint64_t instance);
-void alert_state_free(struct alert_state *b);
+void alert_state_free(struct alert_state *state);
 
 /* Returns the key of a record, which is a hash of its type and name. */
 uint64_t alert_state_key(enum alert_record_type kind, const char *name);
 /* Writes a record. `wall` is the time in seconds since 1970. Returns 0, -EALREADY if the record already has
  * this value, -ENOSPC, -EMSGSIZE or -ENOMEM. */
-int alert_state_put(struct alert_state *b, uint64_t key, enum alert_record_type kind, const void *bytes,
+int alert_state_put(struct alert_state *state, uint64_t key, enum alert_record_type kind, const void *bytes,
                     size_t n, uint32_t wall);
 /* Replaces a record with a tombstone. Does nothing if there is no such record. */
-void alert_state_erase(struct alert_state *b, uint64_t key, uint32_t wall);
+void alert_state_erase(struct alert_state *state, uint64_t key, uint32_t wall);
 /* Returns a record, or NULL if it does not exist or was erased. The pointer is valid until the next
  * change. */
-const struct alert_record *alert_state_get(const struct alert_state *b, uint64_t key);
+const struct alert_record *alert_state_get(const struct alert_state *state, uint64_t key);
 /* Returns true if the key has a tombstone. */
-bool alert_state_is_erased(const struct alert_state *b, uint64_t key);
+bool alert_state_is_erased(const struct alert_state *state, uint64_t key);
 /* Returns the first record of this type whose key is at least `from`, or NULL. Use this to iterate. */
-const struct alert_record *alert_state_next_record(const struct alert_state *b, enum alert_record_type kind,
-                                                   uint64_t from);
-size_t alert_state_count(const struct alert_state *b, enum alert_record_type kind);
+const struct alert_record *alert_state_next_record(const struct alert_state *state,
+                                                   enum alert_record_type kind, uint64_t from);
+size_t alert_state_count(const struct alert_state *state, enum alert_record_type kind);
 /* Returns a number that increases with each change to this node's copy of the alert state. */
-uint32_t alert_state_sequence(const struct alert_state *b);
+uint32_t alert_state_sequence(const struct alert_state *state);
 
 /* Writes the next update message for a peer into `bytes` and returns its length, or 0 if there is nothing to
  * send. `size` must be at least ALERT_STATE_UPDATE_SIZE_MIN. The transport may lose, duplicate or delay a
  * message, because later messages repeat the records until the peer has acknowledged them. */
-size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes, size_t size);
+size_t alert_state_encode_update(struct alert_state *state, int peer, uint8_t *bytes, size_t size);
 /* Called for each record that an update message from a peer has changed. The callback may write to the alert
  * state. */
 typedef void alert_record_changed_fn(void *user, const struct alert_record *record);
 /* Merges the records of an update message from `peer` into the local alert state. Returns 0, or -EBADMSG
  * without changing anything. */
-int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *bytes, size_t n,
+int alert_state_merge_update(struct alert_state *state, int peer, const uint8_t *bytes, size_t n,
                              alert_record_changed_fn *on_changed, void *user);
 /* Returns true once the initial synchronization with the peer is complete: each side has all records that the
  * other had at first contact. */
-bool alert_state_is_peer_synced(const struct alert_state *b, int peer);
+bool alert_state_is_peer_synced(const struct alert_state *state, int peer);
 /* Returns true if at least one peer is known to have the current version of this record. */
-bool alert_state_any_peer_has_record(const struct alert_state *b, const struct alert_record *record);
+bool alert_state_any_peer_has_record(const struct alert_state *state, const struct alert_record *record);
 
 /* Returns true if this peer is known to have the current version of the record or its tombstone, or if there
  * is no such record. */
-bool alert_state_peer_has_record(const struct alert_state *b, uint64_t key, int peer);
+bool alert_state_peer_has_record(const struct alert_state *state, uint64_t key, int peer);
 
 /* Serializes the whole alert state for saving to disk. The caller frees `*ret_bytes`. Returns 0 or
  * -ENOMEM. */
-int alert_state_encode(const struct alert_state *b, uint8_t **ret_bytes, size_t *ret_n);
-/* Loads data that alert_state_encode() produced into the empty alert state `b`. Returns 0, or -EBADMSG if the
- * data is invalid or damaged; `b` then stays empty. */
-int alert_state_decode(struct alert_state *b, const uint8_t *bytes, size_t n);
+int alert_state_encode(const struct alert_state *state, uint8_t **ret_bytes, size_t *ret_n);
+/* Loads data that alert_state_encode() produced into the empty alert state `state`. Returns 0, or -EBADMSG if the
+ * data is invalid or damaged; `state` then stays empty. */
+int alert_state_decode(struct alert_state *state, const uint8_t *bytes, size_t n);

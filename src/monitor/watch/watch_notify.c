@@ -82,11 +82,11 @@ static span max_detection_time(const struct config_service *s, bool rise)
         span maximum = SPAN_ZERO;
 
         for (size_t i = 0; i < s->check_count; i++) {
-                const struct config_check *k = s->check[i].check[0];
+                const struct config_check *check = s->check[i].check[0];
 
-                maximum =
-                        span_max(maximum, span_add(span_multiply(k->interval, (rise ? k->rise : k->fall) + 1),
-                                                   k->timeout));
+                maximum = span_max(maximum, span_add(span_multiply(check->interval,
+                                                                   (rise ? check->rise : check->fall) + 1),
+                                                     check->timeout));
         }
         return maximum;
 }
@@ -156,19 +156,19 @@ bool watch_alert_applies_to(const struct watches *w, const struct config_alert *
         return a->subjects == NULL;
 }
 
-static void send_notification(const struct notify_context *s, struct watch_target *t, int alert,
+static void send_notification(const struct notify_context *ctx, struct watch_target *t, int alert,
                               enum alert_event on, int64_t about_us)
 {
-        const struct config_alert *a = &s->w->config->alert[alert];
+        const struct config_alert *a = &ctx->w->config->alert[alert];
         struct watch_notification notice = {.alert = alert, .event = on, .target = t};
         char name[WATCH_TARGET_NAME_SIZE];
 
         if ((a->on & on) == 0)
                 return;
         snprintf(notice.id, sizeof(notice.id), "%s %s %s %lld.%u", a->name, config_alert_event_name(on),
-                 watch_target_name(s->w, t, name), (long long)about_us,
+                 watch_target_name(ctx->w, t, name), (long long)about_us,
                  t->notify_state[alert].reminder_count);
-        s->on_notification(s->user, &notice);
+        ctx->on_notification(ctx->user, &notice);
 }
 
 /* Returns true if the failure has lasted as long, and has occurred as often, as the alert requires. */
@@ -182,13 +182,13 @@ static bool is_alert_due(const struct config_alert *a, const struct watch_target
                 watch_target_failure_streak(t) >= a->after_count);
 }
 
-static void notify_failure(const struct notify_context *s, struct watch_target *t, int alert,
+static void notify_failure(const struct notify_context *ctx, struct watch_target *t, int alert,
                            bool acknowledged)
 {
-        const struct config_alert *a = &s->w->config->alert[alert];
+        const struct config_alert *a = &ctx->w->config->alert[alert];
         struct watch_notify_state *notified = &t->notify_state[alert];
         bool uncheckable = t->state == WATCH_TARGET_UNCHECKABLE;
-        instant now = s->time->now;
+        instant now = ctx->time->now;
 
         if (uncheckable && (a->on & ALERT_UNKNOWN) == 0)
                 return;
@@ -197,58 +197,59 @@ static void notify_failure(const struct notify_context *s, struct watch_target *
         bool changed = !notified->notified || (notified->uncheckable && !uncheckable);
         if (acknowledged) {
                 if (notified->notified && !notified->ack_notified) {
-                        send_notification(s, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
+                        send_notification(ctx, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
                         notified->ack_notified = t->changed = true;
                 }
                 return;
         }
-        if (!period_list_contains(a->period, a->period_count, s->time->weekday, s->time->minute))
+        if (!period_list_contains(a->period, a->period_count, ctx->time->weekday, ctx->time->minute))
                 return;
         if (changed && is_alert_due(a, t, now)) {
-                send_notification(s, t, alert, uncheckable ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
+                send_notification(ctx, t, alert, uncheckable ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
                 *notified = (struct watch_notify_state){
                         .notified = true, .uncheckable = uncheckable, .notified_at = now};
                 t->changed = true;
         } else if (!changed && a->every.us > 0 &&
                    instant_reached(now, instant_add(notified->notified_at, a->every))) {
                 notified->reminder_count++;
-                send_notification(s, t, alert, ALERT_FAILING, t->since_wall_us);
+                send_notification(ctx, t, alert, ALERT_FAILING, t->since_wall_us);
                 notified->notified_at = now;
                 t->changed = true;
         }
 }
 
-static void notify_recovery(const struct notify_context *s, struct watch_target *t, int alert)
+static void notify_recovery(const struct notify_context *ctx, struct watch_target *t, int alert)
 {
         struct watch_notify_state *notified = &t->notify_state[alert];
 
         if (!notified->notified)
                 return;
-        send_notification(s, t, alert, ALERT_UP, t->since_wall_us);
+        send_notification(ctx, t, alert, ALERT_UP, t->since_wall_us);
         *notified = (struct watch_notify_state){0};
         t->changed = true;
 }
 
-static void notify_matching_alerts(const struct notify_context *s, struct watch_target *t, bool acknowledged)
+static void notify_matching_alerts(const struct notify_context *ctx, struct watch_target *t,
+                                   bool acknowledged)
 {
-        for (int i = 0; i < (int)s->w->config->alert_count; i++) {
-                if (!watch_alert_applies_to(s->w, &s->w->config->alert[i], t))
+        for (int i = 0; i < (int)ctx->w->config->alert_count; i++) {
+                if (!watch_alert_applies_to(ctx->w, &ctx->w->config->alert[i], t))
                         continue;
                 if (watch_target_is_failing(t))
-                        notify_failure(s, t, i, acknowledged);
+                        notify_failure(ctx, t, i, acknowledged);
                 else if (t->state == WATCH_TARGET_UP)
-                        notify_recovery(s, t, i);
+                        notify_recovery(ctx, t, i);
         }
 }
 
 /* Detects a service that changes state too often. Flapping is notified once, when it begins. */
-static void detect_flapping(const struct notify_context *s, struct watch_target *t, bool quiet)
+static void detect_flapping(const struct notify_context *ctx, struct watch_target *t, bool quiet)
 {
-        const struct config_service *c = &s->w->config->watch[t->watch].service[t->service];
+        const struct config_service *c = &ctx->w->config->watch[t->watch].service[t->service];
         int flips = 0, before = t->transition_count;
 
         while (flips < t->transition_count &&
-               instant_before(s->time->now, instant_add(t->transition_at[flips], c->flap_window)))
+               instant_before(ctx->time->now, instant_add(t->transition_at[flips], c->flap_window)))
                 flips++;
         t->transition_count = flips;
         /* The last recent state change has just left the flapping window. Rewrite the service's replicated
@@ -256,9 +257,9 @@ static void detect_flapping(const struct notify_context *s, struct watch_target 
         t->changed |= flips == 0 && before > 0;
         if (!t->flapping && flips >= c->flap_max) {
                 t->flapping = t->changed = true;
-                for (int i = 0; i < (int)s->w->config->alert_count && !quiet; i++)
-                        if (watch_alert_applies_to(s->w, &s->w->config->alert[i], t))
-                                send_notification(s, t, i, ALERT_FLAPPING, s->time->wall_us);
+                for (int i = 0; i < (int)ctx->w->config->alert_count && !quiet; i++)
+                        if (watch_alert_applies_to(ctx->w, &ctx->w->config->alert[i], t))
+                                send_notification(ctx, t, i, ALERT_FLAPPING, ctx->time->wall_us);
         } else if (t->flapping && flips == 0) {
                 t->flapping = false;
                 t->changed = true;
@@ -275,25 +276,25 @@ static bool was_any_alert_notified(const struct watch_target *t)
 
 /* Sends the notifications that are due for one service. Returns true if the service must be evaluated again
  * soon. */
-static bool send_due_target_notifications(const struct notify_context *s, struct watch_target *t)
+static bool send_due_target_notifications(const struct notify_context *ctx, struct watch_target *t)
 {
-        struct watches *w = s->w;
+        struct watches *w = ctx->w;
         const struct config_service *c = &w->config->watch[t->watch].service[t->service];
-        instant now = s->time->now;
+        instant now = ctx->time->now;
 
         if (!watch_target_is_failing(t) && !t->flapping && t->transition_count == 0 &&
             !was_any_alert_notified(t))
                 return false;
         bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != NULL ||
                      watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != NULL;
-        detect_flapping(s, t, quiet || t->dependency_failing);
+        detect_flapping(ctx, t, quiet || t->dependency_failing);
         if (t->flapping)
                 return true;
         if (watch_target_is_failing(t) &&
             (quiet || t->dependency_failing || !instant_reached(now, earliest_notification_time(w, t)) ||
-             !period_list_contains(c->period, c->period_count, s->time->weekday, s->time->minute)))
+             !period_list_contains(c->period, c->period_count, ctx->time->weekday, ctx->time->minute)))
                 return true;
-        notify_matching_alerts(s, t, watches_find_suppression(w, t, SUPPRESSION_ACKNOWLEDGED, now) != NULL);
+        notify_matching_alerts(ctx, t, watches_find_suppression(w, t, SUPPRESSION_ACKNOWLEDGED, now) != NULL);
         return true;
 }
 

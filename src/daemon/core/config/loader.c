@@ -27,26 +27,26 @@ static void on_config_error(void *user, const char *file, int line, const char *
         config_print_error(user, file, line, text);
 }
 
-static void build_director_plan(struct loaded_config *f, size_t group, size_t resource)
+static void build_director_plan(struct loaded_config *loaded, size_t group, size_t resource)
 {
-        struct config_director *d = config_director_of(&f->config->group[group].resource[resource]);
+        struct config_director *d = config_director_of(&loaded->config->group[group].resource[resource]);
         struct prebuilt_plan *made = calloc(1, sizeof(*made));
 
-        f->plan = reallocarray(f->plan, f->plan_count + 1, sizeof(*f->plan));
-        if (!f->plan || !made)
+        loaded->plan = reallocarray(loaded->plan, loaded->plan_count + 1, sizeof(*loaded->plan));
+        if (!loaded->plan || !made)
                 abort();
-        f->plan[f->plan_count++] = (struct loaded_director_plan){
+        loaded->plan[loaded->plan_count++] = (struct loaded_director_plan){
                 .group = (int)group, .resource = (int)resource, .prebuilt = made};
         made->error = plan_from_config(d, &made->plan, made->error_text);
         d->prepared_plan = made;
 }
 
-static void build_director_plans(struct loaded_config *f)
+static void build_director_plans(struct loaded_config *loaded)
 {
-        for (size_t g = 0; g < f->config->group_count; g++)
-                for (size_t r = 0; r < f->config->group[g].resource_count; r++)
-                        if (config_director_of(&f->config->group[g].resource[r]))
-                                build_director_plan(f, g, r);
+        for (size_t g = 0; g < loaded->config->group_count; g++)
+                for (size_t r = 0; r < loaded->config->group[g].resource_count; r++)
+                        if (config_director_of(&loaded->config->group[g].resource[r]))
+                                build_director_plan(loaded, g, r);
 }
 
 /* Returns whether the path is on one of the group's file systems. Such a directory appears only when the file
@@ -63,58 +63,58 @@ static bool is_on_group_filesystem(const struct config_group *g, const char *pat
         return false;
 }
 
-static void find_missing_mirror_dirs(struct loaded_config *f)
+static void find_missing_mirror_dirs(struct loaded_config *loaded)
 {
-        for (size_t g = 0; g < f->config->group_count; g++)
-                for (size_t r = 0; r < f->config->group[g].resource_count; r++) {
-                        const struct config_resource *m = &f->config->group[g].resource[r];
+        for (size_t g = 0; g < loaded->config->group_count; g++)
+                for (size_t r = 0; r < loaded->config->group[g].resource_count; r++) {
+                        const struct config_resource *m = &loaded->config->group[g].resource[r];
                         if (m->kind != RESOURCE_MIRROR ||
-                            is_on_group_filesystem(&f->config->group[g], m->name) ||
+                            is_on_group_filesystem(&loaded->config->group[g], m->name) ||
                             access(m->name, F_OK) == 0 || errno != ENOENT)
                                 continue;
-                        f->missing_dir = reallocarray(f->missing_dir, f->missing_dir_count + 1,
-                                                      sizeof(*f->missing_dir));
-                        if (!f->missing_dir)
+                        loaded->missing_dir = reallocarray(loaded->missing_dir, loaded->missing_dir_count + 1,
+                                                           sizeof(*loaded->missing_dir));
+                        if (!loaded->missing_dir)
                                 abort();
-                        f->missing_dir[f->missing_dir_count++] =
+                        loaded->missing_dir[loaded->missing_dir_count++] =
                                 (struct missing_mirror_dir){.group = (int)g, .resource = (int)r};
                 }
 }
 
 static void load_in_worker(void *user)
 {
-        struct config_loader *r = user;
-        struct loaded_config *f = &r->result;
+        struct config_loader *loader = user;
+        struct loaded_config *loaded = &loader->result;
         char reason[KEY_ERROR_SIZE];
         size_t size;
-        FILE *to = open_memstream(&f->messages, &size);
+        FILE *to = open_memstream(&loaded->messages, &size);
 
         if (!to)
                 abort();
-        f->config = config_load(r->path, on_config_error, to);
-        if (f->config)
-                secret_register_for_redaction(f->config);
-        if (f->config && key_load(f->config->key_path, &f->keys, reason) < 0) {
+        loaded->config = config_load(loader->path, on_config_error, to);
+        if (loaded->config)
+                secret_register_for_redaction(loaded->config);
+        if (loaded->config && key_load(loaded->config->key_path, &loaded->keys, reason) < 0) {
                 fprintf(to, "%s\n", reason);
-                config_free(f->config);
-                f->config = NULL;
+                config_free(loaded->config);
+                loaded->config = NULL;
         }
-        if (f->config) {
-                build_director_plans(f);
-                find_missing_mirror_dirs(f);
+        if (loaded->config) {
+                build_director_plans(loaded);
+                find_missing_mirror_dirs(loaded);
         }
         fclose(to);
 }
 
 static void on_load_done(void *user)
 {
-        struct config_loader *r = user;
-        struct loaded_config f = r->result;
+        struct config_loader *loader = user;
+        struct loaded_config f = loader->result;
 
-        r->result = (struct loaded_config){0};
+        loader->result = (struct loaded_config){0};
         struct config *c = f.config;
-        if (r->on_read)
-                r->on_read(r->user, &f);
+        if (loader->on_read)
+                loader->on_read(loader->user, &f);
         for (size_t i = 0; i < f.plan_count; i++) {
                 c->group[f.plan[i].group].resource[f.plan[i].resource].director->prepared_plan = NULL;
                 plan_free(&f.plan[i].prebuilt->plan);
@@ -130,39 +130,39 @@ static void on_load_done(void *user)
 int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded_config *fresh), void *user,
                       struct config_loader **ret_reader)
 {
-        struct config_loader *r = calloc(1, sizeof(*r));
+        struct config_loader *loader = calloc(1, sizeof(*loader));
 
-        if (!r)
+        if (!loader)
                 return -ENOMEM;
-        r->on_read = on_read;
-        r->user = user;
+        loader->on_read = on_read;
+        loader->user = user;
         int error = worker_new(&(struct worker_setup){.loop = loop,
                                                       .policy = SCHED_OTHER,
                                                       .work = load_in_worker,
                                                       .on_done = on_load_done,
-                                                      .user = r},
-                               &r->worker);
+                                                      .user = loader},
+                               &loader->worker);
         if (error) {
-                free(r);
+                free(loader);
                 return error;
         }
-        *ret_reader = r;
+        *ret_reader = loader;
         return 0;
 }
 
-void config_loader_free(struct config_loader *r)
+void config_loader_free(struct config_loader *loader)
 {
-        if (!r)
+        if (!loader)
                 return;
-        r->on_read = NULL;
-        if (worker_is_busy(r->worker))
+        loader->on_read = NULL;
+        if (worker_is_busy(loader->worker))
                 return;
-        worker_free(r->worker);
-        free(r);
+        worker_free(loader->worker);
+        free(loader);
 }
 
-void config_loader_start(struct config_loader *r, const char *path)
+void config_loader_start(struct config_loader *loader, const char *path)
 {
-        text_copy(r->path, sizeof(r->path), path);
-        worker_request_run(r->worker);
+        text_copy(loader->path, sizeof(loader->path), path);
+        worker_request_run(loader->worker);
 }

@@ -45,7 +45,7 @@ int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded
                       struct config_loader **ret_reader);
 /* Frees the loader, which may be NULL. The `on_read` callback is not called afterwards. If the worker thread
  * is still reading, the loader is deliberately leaked, because waiting for the thread might block forever. */
-void config_loader_free(struct config_loader *r);
+void config_loader_free(struct config_loader *loader);
 /* Starts to read the configuration file in the worker thread. Must not be called while a read is in
  * progress. */
-void config_loader_start(struct config_loader *r, const char *path);
+void config_loader_start(struct config_loader *loader, const char *path);

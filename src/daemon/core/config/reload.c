@@ -575,13 +575,13 @@ static void log_reload_result(int error, char *text)
         }
 }
 
-static void finish_request(struct reload_request *w, int error, char *text)
+static void finish_request(struct reload_request *request, int error, char *text)
 {
-        if (w->reply)
-                api_reply_send(w->reply, error, text);
+        if (request->reply)
+                api_reply_send(request->reply, error, text);
         else
                 log_reload_result(error, text);
-        free(w);
+        free(request);
 }
 
 static void start_next_load(const struct reload_queue *reload)
@@ -616,7 +616,7 @@ static bool postpone_if_key_mismatch(struct reload_queue *reload, const struct l
         return true;
 }
 
-static void complete_dry_run(struct core *core, struct reload_request *w, struct loaded_config *fresh)
+static void complete_dry_run(struct core *core, struct reload_request *request, struct loaded_config *fresh)
 {
         char *text = NULL;
         size_t size;
@@ -629,21 +629,21 @@ static void complete_dry_run(struct core *core, struct reload_request *w, struct
                 fputs("'haven reload --confirm' is waiting for confirmation; run 'haven confirm' on this node first\n",
                       r.to);
         bool possible = fresh->config && !core->rollback_config &&
-                        validate_and_apply_config(core, fresh, w->confirm, &r);
+                        validate_and_apply_config(core, fresh, request->confirm, &r);
         fclose(r.to);
         truncate_response(text);
         if (possible)
-                api_reply_object(w->reply, "check",
+                api_reply_object(request->reply, "check",
                                  json_pack("{s:s, s:b, s:o}", "difference", text, "changes_arbiter",
                                            core_is_arbiter_change(core, fresh->config), "resources",
                                            core_admin_changed_resources(core->config, fresh->config)));
         else
-                api_reply_send(w->reply, -EINVAL, text);
+                api_reply_send(request->reply, -EINVAL, text);
         free(text);
-        free(w);
+        free(request);
 }
 
-static void complete_reload(struct reload_queue *reload, struct reload_request *w,
+static void complete_reload(struct reload_queue *reload, struct reload_request *request,
                             struct loaded_config *fresh)
 {
         const char *end = NULL;
@@ -655,7 +655,7 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
                 abort();
         fputs(fresh->messages, r.to);
         if (fresh->config)
-                end = validate_and_apply_config(reload->core, fresh, w->confirm, &r);
+                end = validate_and_apply_config(reload->core, fresh, request->confirm, &r);
         else
                 fputs("until the configuration errors above are fixed, havend might fail to start when this machine boots\n",
                       r.to);
@@ -665,9 +665,9 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
                      end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
         core_admin_log_reload(reload->core, NULL);
-        if (end == no_difference && w->reply)
-                api_reply_mark_unchanged(w->reply);
-        finish_request(w, end ? 0 : -EINVAL, whole);
+        if (end == no_difference && request->reply)
+                api_reply_mark_unchanged(request->reply);
+        finish_request(request, end ? 0 : -EINVAL, whole);
         free(whole);
         free(text);
 }
@@ -678,16 +678,16 @@ static void on_config_loaded(void *user, struct loaded_config *fresh)
 
         if (postpone_if_key_mismatch(reload, fresh))
                 return;
-        struct reload_request *w = reload->first;
-        reload->first = w->next;
+        struct reload_request *request = reload->first;
+        reload->first = request->next;
         /* Check for waiting requests before the response is sent, because the response can make the client's
          * next request arrive at once. If that request finds the queue empty, enqueue_reload() starts to load
          * the configuration for it, and the code below must not start a second load. */
         bool more = reload->first != NULL;
-        if (w->dry_run)
-                complete_dry_run(reload->core, w, fresh);
+        if (request->dry_run)
+                complete_dry_run(reload->core, request, fresh);
         else
-                complete_reload(reload, w, fresh);
+                complete_reload(reload, request, fresh);
         if (more && !reload->core->restart_scheduled)
                 start_next_load(reload);
 }
@@ -711,21 +711,21 @@ static int create_reload_queue(struct core *core)
 
 static void enqueue_reload(struct core *core, span confirm, bool check, struct api_reply *reply)
 {
-        struct reload_request *w = calloc(1, sizeof(*w)), **last;
+        struct reload_request *request = calloc(1, sizeof(*request)), **last;
         int error = core->reload ? 0 : create_reload_queue(core);
         char text[] = "cannot start a thread to read the configuration: out of memory or threads";
 
-        if (!w)
+        if (!request)
                 abort();
-        *w = (struct reload_request){.reply = reply, .confirm = confirm, .dry_run = check};
+        *request = (struct reload_request){.reply = reply, .confirm = confirm, .dry_run = check};
         if (error) {
-                finish_request(w, error, text);
+                finish_request(request, error, text);
                 return;
         }
         for (last = &core->reload->first; *last; last = &(*last)->next)
                 ;
-        *last = w;
-        if (core->reload->first == w)
+        *last = request;
+        if (core->reload->first == request)
                 start_next_load(core->reload);
 }
 
@@ -746,9 +746,9 @@ void core_reload_close(struct core *core)
         uv_timer_stop(&core->reload->retry_timer);
         config_loader_free(core->reload->loader);
         while (core->reload->first) {
-                struct reload_request *w = core->reload->first;
+                struct reload_request *request = core->reload->first;
                 char text[] = "havend is stopping or restarting; try again in a moment";
-                core->reload->first = w->next;
-                finish_request(w, -EAGAIN, text);
+                core->reload->first = request->next;
+                finish_request(request, -EAGAIN, text);
         }
 }

@@ -45,11 +45,11 @@ static bool defines_group(const struct config *c, struct shared_group *g)
         return false;
 }
 
-static bool defines_running_groups(const struct config *c, struct shared_state *l)
+static bool defines_running_groups(const struct config *c, struct shared_state *shared)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->group[i].group && l->group[i].ownership > OWNERSHIP_WARM &&
-                    !defines_group(c, &l->group[i]))
+                if (shared->group[i].group && shared->group[i].ownership > OWNERSHIP_WARM &&
+                    !defines_group(c, &shared->group[i]))
                         return false;
         return true;
 }
@@ -137,10 +137,10 @@ static bool config_defines_group_resources(const struct config *config, const st
         return g >= 0;
 }
 
-static bool is_running_locally(const struct shared_state *l, uint32_t group_id)
+static bool is_running_locally(const struct shared_state *shared, uint32_t group_id)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->group[i].group == group_id && l->group[i].ownership > OWNERSHIP_WARM)
+                if (shared->group[i].group == group_id && shared->group[i].ownership > OWNERSHIP_WARM)
                         return true;
         return false;
 }
@@ -155,8 +155,8 @@ static bool config_lacks_running_data_group(const struct core *core, const char 
 {
         char text[STATE_ERROR_SIZE];
         struct persistent_state s;
-        const struct shared_state *l = core->inherited.shared;
-        bool lacks = false, first = l->core <= 1;
+        const struct shared_state *shared = core->inherited.shared;
+        bool lacks = false, first = shared->core <= 1;
 
         if (access(path, F_OK) == -1 || (first && state_load(core->options.state_dir, &s, text) != 0))
                 return false;
@@ -167,7 +167,7 @@ static bool config_lacks_running_data_group(const struct core *core, const char 
                         continue;
                 const struct assignment *a = first ? document_find_group_const(&s.document, g->id) : NULL;
                 lacks |= a ? may_still_run_on_node(&s.document, a, core->config->node[core->self].id)
-                           : is_running_locally(l, g->id);
+                           : is_running_locally(shared, g->id);
         }
         config_free(before);
         return lacks;
@@ -175,10 +175,10 @@ static bool config_lacks_running_data_group(const struct core *core, const char 
 
 void core_select_startup_config(struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
         char path[PATH_SIZE];
 
-        if (l->core <= 1) {
+        if (shared->core <= 1) {
                 if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
                     config_lacks_running_data_group(core, path))
                         core->config_file_rejected = switch_to_saved_config(core, path);
@@ -191,7 +191,7 @@ void core_select_startup_config(struct core *core)
         /* If the saved configuration does not match the running groups either, the configuration file stays
          * in effect. The supervisor then stops the unknown groups when the lease expires. */
         if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
-            (!defines_running_groups(core->config, l) || resources_changed_in_maintenance(core, path) ||
+            (!defines_running_groups(core->config, shared) || resources_changed_in_maintenance(core, path) ||
              config_lacks_running_data_group(core, path)))
                 core->config_file_rejected = switch_to_saved_config(core, path);
 }

@@ -113,13 +113,14 @@ bool core_resource_can_restart_alone(const struct config_resource *r)
 
 /* Like core_find_node(), but for `haven confirm-off` also finds a node that has been removed from the
  * configuration. The cluster may still be waiting for the confirmation that such a node is off. */
-static int find_command_target_node(const struct core *core, const struct request *c, char *text, size_t size)
+static int find_command_target_node(const struct core *core, const struct request *request, char *text,
+                                    size_t size)
 {
         const struct config *config = core->config;
-        int node = core_find_node(core, c->node, text, size);
+        int node = core_find_node(core, request->node, text, size);
 
-        for (size_t i = 0; node < 0 && c->type == REQUEST_CONFIRM_OFF && i < config->node_count; i++)
-                if (!config->node[i].name[0] && config->node[i].id == text_hash(c->node))
+        for (size_t i = 0; node < 0 && request->type == REQUEST_CONFIRM_OFF && i < config->node_count; i++)
+                if (!config->node[i].name[0] && config->node[i].id == text_hash(request->node))
                         node = (int)i;
         return node;
 }
@@ -132,91 +133,97 @@ static uint32_t seconds_since_2020(void)
         return seconds > 0 && seconds < INT32_MAX ? (uint32_t)seconds : 1;
 }
 
-static bool build_command(const struct core *core, const struct request *c, struct cluster_command *o,
-                          char *text, size_t size)
+static bool build_command(const struct core *core, const struct request *request,
+                          struct cluster_command *command, char *text, size_t size)
 {
         char lock[NAME_SIZE + 1];
 
-        if (c->type == REQUEST_UNLOCK) {
-                snprintf(lock, sizeof(lock), "%c%s", LOCK_NAME_PREFIX, c->group);
-                *o = (struct cluster_command){
-                        .type = command_type_for_request(c), .group = text_hash(lock), .node = NODE_NONE};
+        if (request->type == REQUEST_UNLOCK) {
+                snprintf(lock, sizeof(lock), "%c%s", LOCK_NAME_PREFIX, request->group);
+                *command = (struct cluster_command){.type = command_type_for_request(request),
+                                                    .group = text_hash(lock),
+                                                    .node = NODE_NONE};
                 return true;
         }
-        int group = c->group[0] ? core_find_group(core, c->group, text, size) : -1;
-        if (c->group[0] && group < 0)
+        int group = request->group[0] ? core_find_group(core, request->group, text, size) : -1;
+        if (request->group[0] && group < 0)
                 return false;
-        int node = c->node[0] ? find_command_target_node(core, c, text, size) : -1;
-        if (c->node[0] && node < 0)
+        int node = request->node[0] ? find_command_target_node(core, request, text, size) : -1;
+        if (request->node[0] && node < 0)
                 return false;
-        o->type = command_type_for_request(c);
-        o->group = group < 0 ? 0 : core->config->group[group].id;
-        o->node = node < 0 ? NODE_NONE : (uint8_t)node;
-        o->duration = c->duration;
-        o->wall_clock_s = seconds_since_2020();
-        o->checked = !c->force && (o->type == COMMAND_STANDBY || o->type == COMMAND_MOVE);
-        if (group < 0 || !c->resource[0])
+        command->type = command_type_for_request(request);
+        command->group = group < 0 ? 0 : core->config->group[group].id;
+        command->node = node < 0 ? NODE_NONE : (uint8_t)node;
+        command->duration = request->duration;
+        command->wall_clock_s = seconds_since_2020();
+        command->checked =
+                !request->force && (command->type == COMMAND_STANDBY || command->type == COMMAND_MOVE);
+        if (group < 0 || !request->resource[0])
                 return true;
-        int resource = core_find_resource(core, group, c->resource, text, size);
+        int resource = core_find_resource(core, group, request->resource, text, size);
         if (resource < 0)
                 return false;
-        o->resource = text_hash(c->resource);
+        command->resource = text_hash(request->resource);
         const struct config_resource *r = &core->config->group[group].resource[resource];
         text_format(text, size,
                     "%s %s cannot be in maintenance by itself; use 'haven maintenance group %s on'",
-                    config_resource_type_name(r->kind), r->name, c->group);
+                    config_resource_type_name(r->kind), r->name, request->group);
         return core_resource_can_restart_alone(r);
 }
 
 /* Returns true, with a message in `text`, for `haven start` on a failed group. That command only cancels
  * `haven stop`, so it cannot start a group that has failed. */
-static bool is_start_of_failed_group(const struct core *core, const struct request *c, char *text,
+static bool is_start_of_failed_group(const struct core *core, const struct request *request, char *text,
                                      size_t size)
 {
-        int group = config_find_group(core->config, c->group);
+        int group = config_find_group(core->config, request->group);
         struct state_reason reason;
 
-        if (c->type != REQUEST_START || group < 0 || core->config->group[group].everywhere ||
+        if (request->type != REQUEST_START || group < 0 || core->config->group[group].everywhere ||
             cluster_group_status(core->cluster, (uint8_t)group, instant_now(), &reason) != GROUP_FAILED ||
             reason.code != CODE_MARKED_FAILED)
                 return false;
-        text_format(text, size, "cannot start %s: it %s", c->group, reason.text);
+        text_format(text, size, "cannot start %s: it %s", request->group, reason.text);
         return true;
 }
 
 /* Compares an operator's command with the replicated state. */
 
-static bool flag_already_matches_command(bool is_on, span left, bool on, const struct cluster_command *o)
+static bool flag_already_matches_command(bool is_on, span left, bool on,
+                                         const struct cluster_command *command)
 {
-        return is_on == on && (!on || (left.us == 0 && o->duration.us == 0));
+        return is_on == on && (!on || (left.us == 0 && command->duration.us == 0));
 }
 
-static bool is_group_command_noop(const struct assignment *a, const struct cluster_command *o)
+static bool is_group_command_noop(const struct assignment *a, const struct cluster_command *command)
 {
-        switch (o->type) {
-        case COMMAND_MOVE: return o->node != NODE_NONE && a->move_target == o->node && a->owner == o->node;
+        switch (command->type) {
+        case COMMAND_MOVE:
+                return command->node != NODE_NONE && a->move_target == command->node &&
+                       a->owner == command->node;
         case COMMAND_STOP: return a->admin == GROUP_DISABLED;
         case COMMAND_START: return a->admin == GROUP_ENABLED;
         case COMMAND_CLEAR: return !a->lock[0] && !a->failed && a->move_target == NODE_NONE;
         case COMMAND_GROUP_MAINTENANCE_ON:
-                return a->maintenance.resource == o->resource &&
-                       flag_already_matches_command(a->maintenance.on, a->maintenance.remaining, true, o);
+                return a->maintenance.resource == command->resource &&
+                       flag_already_matches_command(a->maintenance.on, a->maintenance.remaining, true,
+                                                    command);
         case COMMAND_GROUP_MAINTENANCE_OFF: return !a->maintenance.on;
         default: return false;
         }
 }
 
-static bool is_node_command_noop(const struct member *m, const struct cluster_command *o)
+static bool is_node_command_noop(const struct member *m, const struct cluster_command *command)
 {
-        switch (o->type) {
+        switch (command->type) {
         case COMMAND_STANDBY:
         case COMMAND_ONLINE:
-                return flag_already_matches_command(m->standby, m->standby_left, o->type == COMMAND_STANDBY,
-                                                    o);
+                return flag_already_matches_command(m->standby, m->standby_left,
+                                                    command->type == COMMAND_STANDBY, command);
         case COMMAND_NODE_MAINTENANCE_ON:
         case COMMAND_NODE_MAINTENANCE_OFF:
                 return flag_already_matches_command(m->maintenance.on, m->maintenance.remaining,
-                                                    o->type == COMMAND_NODE_MAINTENANCE_ON, o);
+                                                    command->type == COMMAND_NODE_MAINTENANCE_ON, command);
         case COMMAND_CONFIRM_OFF: return m->fenced != 0 && m->fenced >= m->boot;
         default: return false;
         }
@@ -224,24 +231,24 @@ static bool is_node_command_noop(const struct member *m, const struct cluster_co
 
 /* Returns true if the replicated state already matches what the command requests. A command that sets a time
  * limit always counts as a change. */
-static bool core_command_is_noop(const struct document *d, const struct cluster_command *o)
+static bool core_command_is_noop(const struct document *d, const struct cluster_command *command)
 {
-        if (o->type == COMMAND_MAINTENANCE_ON || o->type == COMMAND_MAINTENANCE_OFF)
+        if (command->type == COMMAND_MAINTENANCE_ON || command->type == COMMAND_MAINTENANCE_OFF)
                 return flag_already_matches_command(d->maintenance, d->maintenance_left,
-                                                    o->type == COMMAND_MAINTENANCE_ON, o);
-        if (o->group) {
-                const struct assignment *a = document_find_group_const(d, o->group);
-                return a && is_group_command_noop(a, o);
+                                                    command->type == COMMAND_MAINTENANCE_ON, command);
+        if (command->group) {
+                const struct assignment *a = document_find_group_const(d, command->group);
+                return a && is_group_command_noop(a, command);
         }
-        return o->node < d->member_count && is_node_command_noop(&d->member[o->node], o);
+        return command->node < d->member_count && is_node_command_noop(&d->member[command->node], command);
 }
 
-static void submit_command(struct core *core, const struct request *c, struct api_reply *reply)
+static void submit_command(struct core *core, const struct request *request, struct api_reply *reply)
 {
         struct cluster_command o = {0};
         char text[320];
 
-        if (!build_command(core, c, &o, text, sizeof(text))) {
+        if (!build_command(core, request, &o, text, sizeof(text))) {
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
@@ -249,7 +256,7 @@ static void submit_command(struct core *core, const struct request *c, struct ap
          * lease. Without a lease, its copy of the replicated state may be outdated. */
         if (cluster_has_lease(core->cluster, instant_now()) &&
             core_command_is_noop(cluster_document(core->cluster), &o)) {
-                if (is_start_of_failed_group(core, c, text, sizeof(text))) {
+                if (is_start_of_failed_group(core, request, text, sizeof(text))) {
                         api_reply_error(reply, API_ERROR_NOT_ELIGIBLE, text);
                         return;
                 }
@@ -259,7 +266,8 @@ static void submit_command(struct core *core, const struct request *c, struct ap
                 if (core->pending[i].id)
                         continue;
                 o.id = ++core->next_command_id;
-                core->pending[i] = (struct core_pending_command){.id = o.id, .reply = reply, .command = *c};
+                core->pending[i] =
+                        (struct core_pending_command){.id = o.id, .reply = reply, .command = *request};
                 core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_COMMAND, .command = o});
                 return;
         }
@@ -269,41 +277,44 @@ static void submit_command(struct core *core, const struct request *c, struct ap
 /* Records in the event log which user gave an irreversible command, such as `haven fence`. `action` is the
  * text that follows the user's name. Each such command is recorded before it is carried out, and thus whether
  * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. */
-static void log_irreversible_command(struct core *core, const struct request *c, const char *action)
+static void log_irreversible_command(struct core *core, const struct request *request, const char *action)
 {
         char text[160];
 
-        text_format(text, sizeof(text), "%s %s", c->text[0] ? c->text : "an unknown user", action);
-        core_log_event(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
+        text_format(text, sizeof(text), "%s %s", request->text[0] ? request->text : "an unknown user",
+                    action);
+        core_log_event(core, "order", CODE_COMMAND_RECEIVED, request->node, 0, text);
 }
 
 /* Returns true if the group's promotable resources were waiting for the last writes of a demoted primary, and
  * may now be promoted on the requested node without them. Placement then starts the group there. */
-static bool accept_loss_of_promotable_resources(struct core *core, const struct request *c)
+static bool accept_loss_of_promotable_resources(struct core *core, const struct request *request)
 {
-        int group = config_find_group(core->config, c->group), node = config_find_node(core->config, c->node);
+        int group = config_find_group(core->config, request->group),
+            node = config_find_node(core->config, request->node);
         char why[CLUSTER_TEXT_SIZE];
         bool accepted = false;
 
-        if (!c->accept_loss || group < 0 || node < 0)
+        if (!request->accept_loss || group < 0 || node < 0)
                 return false;
         const struct config_group *g = &core->config->group[group];
         if (!memchr(g->node, node, g->node_count) ||
             cluster_node_state(core->cluster, (uint8_t)node, instant_now(), why, sizeof(why)) != NODE_ONLINE)
                 return false;
         for (size_t i = 0; i < g->resource_count; i++)
-                accepted |=
-                        config_as_ocf(&g->resource[i])->promotable &&
-                        ocf_replication_accept_loss(&core_attribute_ops, core, g->resource[i].name, c->node);
+                accepted |= config_as_ocf(&g->resource[i])->promotable &&
+                            ocf_replication_accept_loss(&core_attribute_ops, core, g->resource[i].name,
+                                                        request->node);
         return accepted;
 }
 
-static void handle_move(struct core *core, const struct request *c, struct api_reply *reply)
+static void handle_move(struct core *core, const struct request *request, struct api_reply *reply)
 {
-        struct request command = *c;
+        struct request command = *request;
 
-        if (accept_loss_of_promotable_resources(core, c)) {
-                log_irreversible_command(core, c, "accepted the loss of the writes that the node lacks");
+        if (accept_loss_of_promotable_resources(core, request)) {
+                log_irreversible_command(core, request,
+                                         "accepted the loss of the writes that the node lacks");
                 /* Only that node is eligible now, but its refusal to be promoted has left a failure record. */
                 command.type = REQUEST_CLEAR;
                 command.node[0] = '\0';
@@ -311,16 +322,16 @@ static void handle_move(struct core *core, const struct request *c, struct api_r
         submit_command(core, &command, reply);
 }
 
-void core_handle_command(void *user, const struct request *c, struct api_reply *reply)
+void core_handle_command(void *user, const struct request *request, struct api_reply *reply)
 {
         struct core *core = user;
         int error;
 
-        switch (c->type) {
-        case REQUEST_RELOAD: core_reload(core, c->duration, reply); break;
+        switch (request->type) {
+        case REQUEST_RELOAD: core_reload(core, request->duration, reply); break;
         case REQUEST_RESTART:
-                if (c->group[0])
-                        core_restart_resource(core, c, reply);
+                if (request->group[0])
+                        core_restart_resource(core, request, reply);
                 else
                         core_restart_daemon(core, reply);
                 break;
@@ -335,34 +346,35 @@ void core_handle_command(void *user, const struct request *c, struct api_reply *
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
                 log_irreversible_command(
-                        core, c,
-                        c->type == REQUEST_FENCE
+                        core, request,
+                        request->type == REQUEST_FENCE
                                 ? "requested that the node be fenced"
                                 : "ran 'haven confirm-off' to declare that the node is powered off");
-                if (c->type == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
-                        core_arbiter_on_confirm_off(core, config_find_node(core->config, c->node));
-                submit_command(core, c, reply);
+                if (request->type == REQUEST_CONFIRM_OFF &&
+                    config_find_node(core->config, request->node) >= 0)
+                        core_arbiter_on_confirm_off(core, config_find_node(core->config, request->node));
+                submit_command(core, request, reply);
                 break;
         case REQUEST_CLEAR:
                 core_problems_recheck(core);
-                submit_command(core, c, reply);
+                submit_command(core, request, reply);
                 break;
-        case REQUEST_MOVE: handle_move(core, c, reply); break;
+        case REQUEST_MOVE: handle_move(core, request, reply); break;
         case REQUEST_STOP:
         case REQUEST_START:
         case REQUEST_UNLOCK:
         case REQUEST_STANDBY:
         case REQUEST_ONLINE:
-        case REQUEST_MAINTENANCE: submit_command(core, c, reply); break;
+        case REQUEST_MAINTENANCE: submit_command(core, request, reply); break;
         case REQUEST_ACK:
         case REQUEST_SILENCE:
         case REQUEST_DISABLE:
-        case REQUEST_ENABLE: core_handle_monitoring_command(core, c, reply); break;
-        case REQUEST_DATABASE: core_database_command(core, c, reply); break;
-        case REQUEST_ADMIN: core_admin_handle_request(core, c, reply); break;
-        case REQUEST_DRILL: core_handle_drill_command(core, c, reply); break;
+        case REQUEST_ENABLE: core_handle_monitoring_command(core, request, reply); break;
+        case REQUEST_DATABASE: core_database_command(core, request, reply); break;
+        case REQUEST_ADMIN: core_admin_handle_request(core, request, reply); break;
+        case REQUEST_DRILL: core_handle_drill_command(core, request, reply); break;
         case REQUEST_DRAIN:
-        case REQUEST_UNDRAIN: core_handle_drain_command(core, c, reply); break;
+        case REQUEST_UNDRAIN: core_handle_drain_command(core, request, reply); break;
         /* Read-only requests never get here, because api/api.c answers them. */
         default: assert(!"a question is not an order");
         }
@@ -417,18 +429,18 @@ static int find_dependent_in_maintenance(const struct core *core, int group)
 
 /* Returns the response to a command that was recorded but has no effect yet because of maintenance. Returns
  * NULL for any other command. */
-static const char *format_deferred_response(const struct core *core, const struct request *c, char *text,
-                                            size_t size)
+static const char *format_deferred_response(const struct core *core, const struct request *request,
+                                            char *text, size_t size)
 {
-        int group = config_find_group(core->config, c->group);
+        int group = config_find_group(core->config, request->group);
         char why[CLUSTER_TEXT_SIZE];
 
-        if (c->type == REQUEST_STANDBY)
-                group = find_maintenance_group_on_node(core, config_find_node(core->config, c->node));
-        else if (c->type == REQUEST_STOP && group >= 0)
+        if (request->type == REQUEST_STANDBY)
+                group = find_maintenance_group_on_node(core, config_find_node(core->config, request->node));
+        else if (request->type == REQUEST_STOP && group >= 0)
                 group = find_dependent_in_maintenance(core, group);
-        else if (c->type != REQUEST_START && c->type != REQUEST_CLEAR &&
-                 (c->type != REQUEST_MAINTENANCE || c->on))
+        else if (request->type != REQUEST_START && request->type != REQUEST_CLEAR &&
+                 (request->type != REQUEST_MAINTENANCE || request->on))
                 return NULL;
         if (group < 0 || !core_maintenance_explain(core, group, why, sizeof(why)))
                 return NULL;
@@ -436,8 +448,8 @@ static const char *format_deferred_response(const struct core *core, const struc
         return text;
 }
 
-static const char *refused_maintenance_text(const struct request *c, enum command_error error, char *text,
-                                            size_t size)
+static const char *refused_maintenance_text(const struct request *request, enum command_error error,
+                                            char *text, size_t size)
 {
         if (error == COMMAND_ERR_OLD_RELEASE)
                 return "when maintenance of a single group, resource or node is first used, all nodes must be online and run a release that supports it; start or upgrade the other nodes, or use 'haven maintenance on' for the whole cluster";
@@ -446,7 +458,7 @@ static const char *refused_maintenance_text(const struct request *c, enum comman
         text_format(
                 text, size,
                 "group %s or another of its resources is in maintenance; to work on several resources, use 'haven maintenance group %s on', and end it with 'haven maintenance group %s off'",
-                c->group, c->group, c->group);
+                request->group, request->group, request->group);
         return text;
 }
 
@@ -471,22 +483,23 @@ static const char *format_standby_response(const struct core *core, const char *
         return text;
 }
 
-static const char *format_confirm_off_response(const struct core *core, const struct request *c, char *text,
-                                               size_t size)
+static const char *format_confirm_off_response(const struct core *core, const struct request *request,
+                                               char *text, size_t size)
 {
         char remedy[PROBLEM_TEXT_SIZE];
         size_t n = text_format(text, size, "%s is considered powered off until it sends a heartbeat again",
-                               c->node);
+                               request->node);
 
         if (cluster_lost_quorum_remedy(core->cluster, remedy, sizeof(remedy)))
                 text_format(text + n, size - n, "; there is still no quorum: %s", remedy);
         return text;
 }
 
-static const char *refused_move_text(const struct core *core, const struct request *c, char *text,
+static const char *refused_move_text(const struct core *core, const struct request *request, char *text,
                                      size_t size)
 {
-        int group = config_find_group(core->config, c->group), node = config_find_node(core->config, c->node);
+        int group = config_find_group(core->config, request->group),
+            node = config_find_node(core->config, request->node);
         char why[CLUSTER_TEXT_SIZE];
         enum reason_code code = group < 0 || node < 0 ? CODE_ELIGIBLE
                                                       : cluster_eligibility(core->cluster, (uint8_t)group,
@@ -495,70 +508,70 @@ static const char *refused_move_text(const struct core *core, const struct reque
         if (group >= 0 && core_maintenance_explain(core, group, why, sizeof(why)))
                 text_format(text, size, "cannot move the group: %s", why);
         else if (code == CODE_ELIGIBLE)
-                text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s'", c->group,
-                            c->node[0] ? " to " : "", c->node, c->group);
+                text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s'", request->group,
+                            request->node[0] ? " to " : "", request->node, request->group);
         else if (code == CODE_MARKED_FAILED)
                 text_format(text, size,
                             "cannot move %s to %s: %s; fix the cause and run 'haven clear %s' first",
-                            c->group, c->node, why, c->group);
+                            request->group, request->node, why, request->group);
         else if (code == CODE_REPLICA_NEVER_PROMOTED &&
                  core->settings->group[group].promoted_by_move >> node & 1)
                 text_format(
                         text, size,
                         "cannot move %s to %s: its asynchronous replica does not replicate from a running primary, or lags too much. If the primary is lost, add --accept-loss, which gives up the writes that this replica lacks",
-                        c->group, c->node);
+                        request->group, request->node);
         else if (code == CODE_REPLICA_NEVER_PROMOTED)
                 text_format(
                         text, size,
                         "cannot move %s to %s: %s; make it a normal replica in haven.conf and reload. If the primary is lost, you can instead add --accept-loss, which gives up the writes that this replica lacks",
-                        c->group, c->node, why);
+                        request->group, request->node, why);
         else
-                text_format(text, size, "cannot move %s to %s (%s); see 'haven explain %s'", c->group,
-                            c->node, why, c->group);
+                text_format(text, size, "cannot move %s to %s (%s); see 'haven explain %s'", request->group,
+                            request->node, why, request->group);
         return text;
 }
 
 /* Returns the response to a completed command. The response to `haven clear` points out that the command may
  * move a healthy group. */
-static const char *format_command_response(const struct core *core, const struct request *c,
+static const char *format_command_response(const struct core *core, const struct request *request,
                                            enum command_error error, char *text, size_t size)
 {
         struct cluster_command command = {0};
 
-        if (error == COMMAND_OK && format_deferred_response(core, c, text, size))
+        if (error == COMMAND_OK && format_deferred_response(core, request, text, size))
                 return text;
-        if (error == COMMAND_ERR_OUTAGE && build_command(core, c, &command, text, size) &&
+        if (error == COMMAND_ERR_OUTAGE && build_command(core, request, &command, text, size) &&
             core_describe_outage(core, planned_predict_command(core->cluster, &command), command.node, text,
                                  size))
                 return text;
-        if (c->type == REQUEST_MAINTENANCE && error != COMMAND_OK)
-                return refused_maintenance_text(c, error, text, size);
-        if (c->type == REQUEST_STANDBY && error == COMMAND_OK)
-                return format_standby_response(core, c->node, text, size);
-        if (c->type == REQUEST_CONFIRM_OFF && error == COMMAND_OK)
-                return format_confirm_off_response(core, c, text, size);
-        if (c->type == REQUEST_MOVE && error == COMMAND_ERR_NOT_POSSIBLE)
-                return refused_move_text(core, c, text, size);
-        if (c->type == REQUEST_UNLOCK && error == COMMAND_ERR_UNKNOWN_TARGET)
+        if (request->type == REQUEST_MAINTENANCE && error != COMMAND_OK)
+                return refused_maintenance_text(request, error, text, size);
+        if (request->type == REQUEST_STANDBY && error == COMMAND_OK)
+                return format_standby_response(core, request->node, text, size);
+        if (request->type == REQUEST_CONFIRM_OFF && error == COMMAND_OK)
+                return format_confirm_off_response(core, request, text, size);
+        if (request->type == REQUEST_MOVE && error == COMMAND_ERR_NOT_POSSIBLE)
+                return refused_move_text(core, request, text, size);
+        if (request->type == REQUEST_UNLOCK && error == COMMAND_ERR_UNKNOWN_TARGET)
                 return cluster_command_error_text(COMMAND_ERR_LOCK_NOT_HELD);
-        if (c->type == REQUEST_UNLOCK && error == COMMAND_OK)
+        if (request->type == REQUEST_UNLOCK && error == COMMAND_OK)
                 return "done: the program that holds the lock was asked to exit";
-        if (error != COMMAND_OK || c->type != REQUEST_CLEAR)
+        if (error != COMMAND_OK || request->type != REQUEST_CLEAR)
                 return cluster_command_error_text(error);
-        int group = config_find_group(core->config, c->group);
+        int group = config_find_group(core->config, request->group);
         bool everywhere = group >= 0 && core->config->group[group].everywhere;
         snprintf(text, size, "done: the failure records are cleared, so %s can run on all its nodes again%s",
-                 c->group, everywhere ? "" : " and moves to its preferred node");
+                 request->group, everywhere ? "" : " and moves to its preferred node");
         return text;
 }
 
-static enum api_error to_api_error(const struct request *c, enum command_error error)
+static enum api_error to_api_error(const struct request *request, enum command_error error)
 {
         switch (error) {
         case COMMAND_OK: return API_ERROR_NONE;
         case COMMAND_ERR_NO_LEADER: return API_ERROR_NO_LEADER;
         case COMMAND_ERR_UNKNOWN_TARGET:
-                return c->type == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
+                return request->type == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
         case COMMAND_ERR_NOT_POSSIBLE: return API_ERROR_NOT_ELIGIBLE;
         case COMMAND_ERR_BUSY: return API_ERROR_BUSY;
         case COMMAND_ERR_NODE_ALIVE: return API_ERROR_NODE_ALIVE;
@@ -583,15 +596,16 @@ void core_on_command_done(struct core *core, const struct completed_command *don
                 core->pending[i].id = 0;
                 if (done->error == COMMAND_OK && core->pending[i].command.type == REQUEST_MAINTENANCE)
                         core_maintenance_record_reason(core, &core->pending[i].command);
-                const struct request *c = &core->pending[i].command;
-                if (done->error == COMMAND_OK && c->type == REQUEST_CONFIRM_OFF)
-                        log_irreversible_command(core, c, "declared that the node is off");
+                const struct request *request = &core->pending[i].command;
+                if (done->error == COMMAND_OK && request->type == REQUEST_CONFIRM_OFF)
+                        log_irreversible_command(core, request, "declared that the node is off");
                 char buffer[OUTAGE_TEXT_SIZE];
-                const char *text = format_command_response(core, c, done->error, buffer, sizeof(buffer));
+                const char *text =
+                        format_command_response(core, request, done->error, buffer, sizeof(buffer));
                 if (done->error == COMMAND_OK)
                         api_reply_send(reply, 0, text);
                 else
-                        api_reply_error(reply, to_api_error(c, done->error), text);
+                        api_reply_error(reply, to_api_error(request, done->error), text);
                 return;
         }
 }

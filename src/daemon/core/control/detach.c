@@ -57,20 +57,20 @@ static bool group_prevents_detach(const struct core *core, int group, char *text
 
 static const char *find_detach_obstacle(const struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
-        int32_t watchdog = atomic_load(&l->watchdog_state);
+        struct shared_state *shared = core->inherited.shared;
+        int32_t watchdog = atomic_load(&shared->watchdog_state);
         char path[PATH_SIZE];
 
         if (core->detach_reply || core->restart_scheduled)
                 return "havend is already detaching or restarting";
-        if (!l->can_detach)
+        if (!shared->can_detach)
                 return "the running havend is older than its haven-core process; run 'haven restart' first";
         if (getppid() == 1)
                 return "havend is process 1 of a container, whose processes all end with it";
-        if (l->cgroup_root[0] == '\0')
+        if (shared->cgroup_root[0] == '\0')
                 return "havend has no writable cgroup, so the next havend could not take over the resources' processes; see 'Running in a container' in havend(8)";
         if ((watchdog == WATCHDOG_STATE_ARMED || watchdog == WATCHDOG_STATE_UNRELIABLE) &&
-            !l->watchdog_disarms)
+            !shared->watchdog_disarms)
                 return "the watchdog cannot be disarmed (nowayout), and would reset this machine; to upgrade or restart havend, use 'haven restart'";
         if (config_fence_only_isolates(core->config, core->self))
                 return "fencing does not cut this node's power, so its groups would keep running after a failover; to upgrade or restart havend, use 'haven restart'";

@@ -36,7 +36,7 @@ static bool read_record(const struct alert_record *r, struct drain_command *ret)
                ip_parse_endpoint(endpoint, &ret->ip, &ret->port) == 0;
 }
 
-static int write_record(struct monitoring *w, const char *endpoint, const struct drain_command *command)
+static int write_record(struct monitoring *mon, const char *endpoint, const struct drain_command *command)
 {
         uint8_t bytes[2 + 1 + ENDPOINT_SIZE + 8];
         char address[IP_TEXT_SIZE], name[IP_TEXT_SIZE + 8];
@@ -49,9 +49,10 @@ static int write_record(struct monitoring *w, const char *endpoint, const struct
         writer_put_text(&out, endpoint);
         writer_put_u64(&out, (uint64_t)now);
         text_format(name, sizeof(name), "%s %u", ip_format(&command->ip, address), command->port);
-        file_saver_mark_dirty(w->saver);
-        return alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_DRAIN, name), ALERT_RECORD_DRAIN,
-                               bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+        file_saver_mark_dirty(mon->saver);
+        return alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_DRAIN, name),
+                               ALERT_RECORD_DRAIN, bytes, (size_t)(out.at - bytes),
+                               (uint32_t)(now / 1000000));
 }
 
 static size_t count_drained_servers(const struct director *d)
@@ -110,16 +111,16 @@ void core_apply_drains(struct core *core, const struct alert_record *changed)
         free(list);
 }
 
-void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply)
+void core_handle_drain_command(struct core *core, const struct request *request, struct api_reply *reply)
 {
-        struct drain_command command = {.drained = c->type == REQUEST_DRAIN};
+        struct drain_command command = {.drained = request->type == REQUEST_DRAIN};
         bool changed = false;
         char text[256];
 
-        if (ip_parse_endpoint(c->server, &command.ip, &command.port) < 0) {
+        if (ip_parse_endpoint(request->server, &command.ip, &command.port) < 0) {
                 text_format(text, sizeof(text),
                             "'%s' is not a valid server address; examples: 10.0.0.11 or 10.0.0.11:80",
-                            c->server);
+                            request->server);
                 api_reply_send(reply, -EINVAL, text);
                 return;
         }
@@ -129,16 +130,16 @@ void core_handle_drain_command(struct core *core, const struct request *c, struc
         if (places == 0) {
                 text_format(text, sizeof(text),
                             "no director on this node has the server %s; 'haven lvs' lists the servers",
-                            c->server);
+                            request->server);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        size_t n = text_format(text, sizeof(text), "server %s %s in %zu virtual service%s", c->server,
+        size_t n = text_format(text, sizeof(text), "server %s %s in %zu virtual service%s", request->server,
                                command.drained ? "drained" : "accepts connections again", places,
                                places == 1 ? "" : "s");
         core_log_event(core, "director", command.drained ? CODE_SERVER_DRAINED : CODE_SERVER_UNDRAINED, "", 0,
                        text);
-        if (!core->monitoring || write_record(core->monitoring, c->server, &command) != 0)
+        if (!core->monitoring || write_record(core->monitoring, request->server, &command) != 0)
                 text_format(text + n, sizeof(text) - n,
                             " of this node only; repeat the command on the other nodes");
         else if (command.drained)

@@ -46,11 +46,11 @@ struct drill_result {
 
 static void write_drill_result(struct core *core, const struct drill_result *p)
 {
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
         uint8_t bytes[DRILL_RECORD_SIZE_MAX];
         struct writer out;
 
-        if (!w)
+        if (!mon)
                 return;
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, DRILL_RECORD_VERSION);
@@ -59,18 +59,18 @@ static void write_drill_result(struct core *core, const struct drill_result *p)
         writer_put_text(&out, p->to);
         writer_put_u64(&out, (uint64_t)p->wall_us);
         writer_put_u64(&out, (uint64_t)p->outage_us);
-        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, p->group),
+        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, p->group),
                         ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes),
                         (uint32_t)(p->wall_us / 1000000));
-        file_saver_mark_dirty(w->saver);
+        file_saver_mark_dirty(mon->saver);
 }
 
 void core_drill_view(const struct core *core, const char *group, struct view_drill *v)
 {
-        const struct monitoring *w = core->monitoring;
+        const struct monitoring *mon = core->monitoring;
         const struct alert_record *r =
-                w ? alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, group))
-                  : NULL;
+                mon ? alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, group))
+                    : NULL;
         struct drill_result p;
         struct reader in;
 
@@ -198,7 +198,7 @@ static void end_drill(struct core *core, const char *text)
                 core_report_eligibility(core, group, text);
 }
 
-static void begin_drill(struct core *core, const struct request *c, int group, struct api_reply *reply)
+static void begin_drill(struct core *core, const struct request *request, int group, struct api_reply *reply)
 {
         struct failover_drill *d = calloc(1, sizeof(*d));
         char text[160];
@@ -209,7 +209,7 @@ static void begin_drill(struct core *core, const struct request *c, int group, s
         }
         *d = (struct failover_drill){
                 .group = core->config->group[group].id, .began = instant_now(), .reply = reply};
-        text_copy(d->who, sizeof(d->who), c->who[0] ? c->who : "an unknown user");
+        text_copy(d->who, sizeof(d->who), request->who[0] ? request->who : "an unknown user");
         d->epoch = document_find_group_const(cluster_document(core->cluster), core->config->group[group].id)
                            ->epoch;
         core->drill = d;
@@ -219,45 +219,46 @@ static void begin_drill(struct core *core, const struct request *c, int group, s
         core_report_eligibility(core, group, "failover drill");
 }
 
-static void handle_drill_end_request(struct core *core, const struct request *c, struct api_reply *reply)
+static void handle_drill_end_request(struct core *core, const struct request *request,
+                                     struct api_reply *reply)
 {
         struct failover_drill *d = core->drill;
         char text[160], outage[SPAN_TEXT_SIZE];
-        struct drill_result p = {.wall_us = monitoring_now().wall_us, .outage_us = c->duration.us};
+        struct drill_result p = {.wall_us = monitoring_now().wall_us, .outage_us = request->duration.us};
 
-        if (!d || d->reply || d->group != text_hash(c->group)) {
+        if (!d || d->reply || d->group != text_hash(request->group)) {
                 api_reply_send(reply, -ENOENT,
                                "no failover test (drill) of this group is in progress on this node");
                 return;
         }
-        text_copy(p.group, sizeof(p.group), c->group);
+        text_copy(p.group, sizeof(p.group), request->group);
         text_copy(p.from, sizeof(p.from), core->config->node[core->self].name);
         text_copy(p.to, sizeof(p.to), d->new_owner);
-        if (c->duration.us) {
+        if (request->duration.us) {
                 write_drill_result(core, &p);
                 snprintf(text, sizeof(text), "failed over to %s; the outage lasted %s", d->new_owner,
-                         duration_format(c->duration, outage));
-                core_log_event(core, "drill", CODE_DRILL_FINISHED, c->group, 0, text);
+                         duration_format(request->duration, outage));
+                core_log_event(core, "drill", CODE_DRILL_FINISHED, request->group, 0, text);
         }
         end_drill(core, "the failover test (drill) has finished");
         api_reply_send(reply, 0, "the failover test (drill) has finished");
 }
 
-void core_handle_drill_command(struct core *core, const struct request *c, struct api_reply *reply)
+void core_handle_drill_command(struct core *core, const struct request *request, struct api_reply *reply)
 {
         char text[OUTAGE_TEXT_SIZE];
-        int group = core_find_group(core, c->group, text, sizeof(text));
+        int group = core_find_group(core, request->group, text, sizeof(text));
 
-        if (group >= 0 && strcmp(c->text, "end") == 0) {
-                handle_drill_end_request(core, c, reply);
+        if (group >= 0 && strcmp(request->text, "end") == 0) {
+                handle_drill_end_request(core, request, reply);
                 return;
         }
-        if (group < 0 || find_drill_obstacle(core, group, c->force, text, sizeof(text))) {
+        if (group < 0 || find_drill_obstacle(core, group, request->force, text, sizeof(text))) {
                 api_reply_send(reply, group < 0 ? group : -EBUSY, text);
                 return;
         }
-        if (strcmp(c->text, "begin") == 0) {
-                begin_drill(core, c, group, reply);
+        if (strcmp(request->text, "begin") == 0) {
+                begin_drill(core, request, group, reply);
                 return;
         }
         format_service_endpoint(&core->config->group[group], text, sizeof(text));

@@ -64,4 +64,5 @@ void core_locks_reject_client(struct lock_client *c, enum api_error code, const 
 struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id);
 /* Sends an event, such as "started" or "stopped", for this lock to the cluster state machine. The event
  * carries the epoch in which the lock was granted. */
-void core_locks_post_event(struct lock_server *l, const struct local_lock *h, enum cluster_event_type kind);
+void core_locks_post_event(struct lock_server *l, const struct local_lock *lock,
+                           enum cluster_event_type kind);

@@ -21,10 +21,10 @@ static void format_not_local_error(const struct core *core, int group, char *tex
 
 /* Begins to restart the resource that the request names. Returns the index of the group, or a negative errno
  * with a message in `text`. */
-static int begin_resource_restart(struct core *core, const struct request *c, char *text, size_t size)
+static int begin_resource_restart(struct core *core, const struct request *request, char *text, size_t size)
 {
-        int group = core_find_group(core, c->group, text, size);
-        int resource = group < 0 ? group : core_find_resource(core, group, c->resource, text, size);
+        int group = core_find_group(core, request->group, text, size);
+        int resource = group < 0 ? group : core_find_resource(core, group, request->resource, text, size);
 
         if (resource < 0)
                 return resource;
@@ -52,10 +52,10 @@ static int begin_resource_restart(struct core *core, const struct request *c, ch
         return group;
 }
 
-void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply)
+void core_restart_resource(struct core *core, const struct request *request, struct api_reply *reply)
 {
         char text[CLUSTER_TEXT_SIZE];
-        int group = begin_resource_restart(core, c, text, sizeof(text));
+        int group = begin_resource_restart(core, request, text, sizeof(text));
 
         if (group < 0) {
                 api_reply_send(reply, group, text);

@@ -62,21 +62,21 @@ static bool is_address_configured(const struct config *c, const struct ip *ip)
 
 bool core_has_unconfigured_address(const struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
-        for (size_t i = 0; i < shared_address_capacity(l); i++)
-                if (shared_entry_get_state(&shared_address_at(l, i)->state) != SHARED_ENTRY_FREE &&
-                    !is_address_configured(core->config, &shared_address_at(l, i)->ip))
+        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+                if (shared_entry_get_state(&shared_address_at(shared, i)->state) != SHARED_ENTRY_FREE &&
+                    !is_address_configured(core->config, &shared_address_at(shared, i)->ip))
                         return true;
         return false;
 }
 
 void core_addresses_reload(struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
-        for (size_t i = 0; i < shared_address_capacity(l); i++) {
-                struct shared_address *a = shared_address_at(l, i);
+        for (size_t i = 0; i < shared_address_capacity(shared); i++) {
+                struct shared_address *a = shared_address_at(shared, i);
                 if (shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD &&
                     !is_address_configured(core->config, &a->ip) && shared_address_begin_release(a))
                         shared_address_mark_free(a);
@@ -93,14 +93,14 @@ void core_addresses_reload(struct core *core)
 static void for_each_address(struct core *core, int group, bool (*change)(struct shared_address *))
 {
         const struct config_group *g = &core->config->group[group];
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
-        for (size_t i = 0; i < shared_address_capacity(l); i++)
+        for (size_t i = 0; i < shared_address_capacity(shared); i++)
                 for (size_t r = 0; r < g->resource_count; r++)
                         if (g->resource[r].kind == RESOURCE_ADDRESS &&
-                            shared_address_at(l, i)->ip.family != 0 &&
-                            ip_equal(&shared_address_at(l, i)->ip, &g->resource[r].address.ip))
-                                change(shared_address_at(l, i));
+                            shared_address_at(shared, i)->ip.family != 0 &&
+                            ip_equal(&shared_address_at(shared, i)->ip, &g->resource[r].address.ip))
+                                change(shared_address_at(shared, i));
 }
 
 static void mark_group_free(struct core *core, int group)
@@ -129,9 +129,9 @@ static void start_everywhere_group(struct core *core, const struct cluster_actio
 static void record_exclusive_data_flag(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
-        l->exclusive_data[get_group_shared_memory_entry(core, group) - l->group] =
+        shared->exclusive_data[get_group_shared_memory_entry(core, group) - shared->group] =
                 g->exclusive == EXCLUSIVE_DATA;
 }
 
@@ -194,7 +194,7 @@ static void prepare_migration(struct core *core, const struct cluster_action *a)
 
 void core_mark_releasing_before_stop(struct core *core, const struct cluster_action *a)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
         if (a->type == ACTION_FREEZE) {
                 shared_group_mark_frozen(get_group_shared_memory_entry(core, a->group));
@@ -203,7 +203,7 @@ void core_mark_releasing_before_stop(struct core *core, const struct cluster_act
         if (a->type != ACTION_STOP && a->type != ACTION_MARK_STOP_PENDING)
                 return;
         shared_group_begin_release(
-                shared_group_find_or_add(l, a->lock ? a->lock : core->config->group[a->group].id));
+                shared_group_find_or_add(shared, a->lock ? a->lock : core->config->group[a->group].id));
         if (!a->lock)
                 for_each_address(core, a->group, shared_address_begin_release);
 }

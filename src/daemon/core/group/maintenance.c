@@ -119,45 +119,49 @@ static uint64_t reason_record_key(const char *type, const char *name)
         return alert_state_key(ALERT_RECORD_MAINTENANCE_REASON, name[0] ? text : "maintenance");
 }
 
-static uint64_t record_key_for_request(const struct request *c)
+static uint64_t record_key_for_request(const struct request *request)
 {
-        return c->group[0] ? reason_record_key("group", c->group) : reason_record_key("node", c->node);
+        return request->group[0] ? reason_record_key("group", request->group)
+                                 : reason_record_key("node", request->node);
 }
 
-static void write_maintenance_reason(struct monitoring *w, const struct request *c)
+static void write_maintenance_reason(struct monitoring *mon, const struct request *request)
 {
-        uint8_t bytes[1 + sizeof(c->who) + 1 + sizeof(c->text) + 1 + 8];
+        uint8_t bytes[1 + sizeof(request->who) + 1 + sizeof(request->text) + 1 + 8];
         int64_t now = monitoring_now().wall_us;
         struct writer out;
 
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, RECORD_VERSION);
-        writer_put_text(&out, c->who);
-        writer_put_text(&out, c->text);
-        writer_put_u64(&out, c->duration.us ? (uint64_t)(now + c->duration.us) : 0);
-        alert_state_put(w->alert_state, record_key_for_request(c), ALERT_RECORD_MAINTENANCE_REASON, bytes,
-                        (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+        writer_put_text(&out, request->who);
+        writer_put_text(&out, request->text);
+        writer_put_u64(&out, request->duration.us ? (uint64_t)(now + request->duration.us) : 0);
+        alert_state_put(mon->alert_state, record_key_for_request(request), ALERT_RECORD_MAINTENANCE_REASON,
+                        bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
 }
 
-void core_maintenance_record_reason(struct core *core, const struct request *c)
+void core_maintenance_record_reason(struct core *core, const struct request *request)
 {
-        char text[sizeof(c->who) + sizeof(c->text) + sizeof(c->resource) + SPAN_TEXT_SIZE + 80],
+        char text[sizeof(request->who) + sizeof(request->text) + sizeof(request->resource) + SPAN_TEXT_SIZE +
+                  80],
                 duration[SPAN_TEXT_SIZE];
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
 
-        if (w && c->on)
-                write_maintenance_reason(w, c);
-        else if (w)
-                alert_state_erase(w->alert_state, record_key_for_request(c),
+        if (mon && request->on)
+                write_maintenance_reason(mon, request);
+        else if (mon)
+                alert_state_erase(mon->alert_state, record_key_for_request(request),
                                   (uint32_t)(monitoring_now().wall_us / 1000000));
-        if (w)
-                file_saver_mark_dirty(w->saver);
+        if (mon)
+                file_saver_mark_dirty(mon->saver);
         snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",
-                 c->resource[0] ? " of resource " : "", c->resource, c->on ? "on" : "off",
-                 c->duration.us ? " for " : "", c->duration.us ? duration_format(c->duration, duration) : "",
-                 c->who[0] ? c->who : "an unknown user", c->text[0] ? ": " : "", c->text);
-        core_log_event(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
-                       c->group[0] ? c->group : c->node, 0, text);
+                 request->resource[0] ? " of resource " : "", request->resource, request->on ? "on" : "off",
+                 request->duration.us ? " for " : "",
+                 request->duration.us ? duration_format(request->duration, duration) : "",
+                 request->who[0] ? request->who : "an unknown user", request->text[0] ? ": " : "",
+                 request->text);
+        core_log_event(core, "order", request->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
+                       request->group[0] ? request->group : request->node, 0, text);
 }
 
 static void append_if_nonempty(char *text, size_t size, const char *before, const char *part,

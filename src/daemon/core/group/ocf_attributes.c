@@ -25,23 +25,24 @@ static const struct alert_record *find_attribute_record(const struct core *core,
 static int set_attribute(void *user, const char *name, const char *text)
 {
         struct core *core = user;
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
         uint32_t wall = (uint32_t)(monitoring_now().wall_us / 1000000);
         char bytes[ALERT_STATE_VALUE_MAX];
 
-        if (!w)
+        if (!mon)
                 return -EAGAIN;
         int n = snprintf(bytes, sizeof(bytes), "%s%c%s", name, '\0', text ? text : "");
         if (n >= (int)sizeof(bytes))
                 return -EMSGSIZE;
         int error = 0;
         if (text)
-                error = alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
+                error = alert_state_put(mon->alert_state,
+                                        alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
                                         ALERT_RECORD_AGENT_SHARED_DATA, bytes, (size_t)n + 1, wall);
         else
-                alert_state_erase(w->alert_state, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
+                alert_state_erase(mon->alert_state, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
                                   wall);
-        file_saver_mark_dirty(w->saver);
+        file_saver_mark_dirty(mon->saver);
         return error == -EALREADY ? 0 : error;
 }
 
@@ -89,9 +90,10 @@ static bool is_synced_with_peers(void *user)
 static uint32_t get_node_incarnation(void *user, int node)
 {
         const struct core *core = user;
-        const struct shared_state *l = core->inherited.shared;
-        struct incarnation of = node == core->self ? (struct incarnation){.boot = l->boot, .core = l->core}
-                                                   : cluster_incarnation(core->cluster, (uint8_t)node);
+        const struct shared_state *shared = core->inherited.shared;
+        struct incarnation of = node == core->self
+                                        ? (struct incarnation){.boot = shared->boot, .core = shared->core}
+                                        : cluster_incarnation(core->cluster, (uint8_t)node);
 
         return (uint32_t)(of.boot * 65599 + of.core);
 }

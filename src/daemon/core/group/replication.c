@@ -258,7 +258,7 @@ static const char *role_name_on_node(const struct core *core, int group, int nod
  * primary, it knows the lag from the replica's confirmations. Otherwise the lag is the difference between the
  * log positions that the nodes last reported. `primary_position` is the log position of the primary. */
 static void fill_replica_lag(const struct core *core, int group, int node, uint64_t primary_position,
-                             struct view_replica *c)
+                             struct view_replica *replica)
 {
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
         bool reported = own && own->status.role == DATA_ROLE_PRIMARY &&
@@ -270,11 +270,13 @@ static void fill_replica_lag(const struct core *core, int group, int node, uint6
                 reported && own->status.replica[node].behind_seconds > 0 &&
                 resource_kind_is_semisync(config_replicated_resource(&core->config->group[group])->kind);
 
-        c->behind = reported && !unapplied ? (int64_t)own->status.replica[node].behind_bytes
-                    : c->position > 0 && primary_position > 0
-                            ? (int64_t)(primary_position > c->position ? primary_position - c->position : 0)
-                            : -1;
-        c->behind_seconds = reported ? (int64_t)own->status.replica[node].behind_seconds : -1;
+        replica->behind = reported && !unapplied ? (int64_t)own->status.replica[node].behind_bytes
+                          : replica->position > 0 && primary_position > 0
+                                  ? (int64_t)(primary_position > replica->position
+                                                      ? primary_position - replica->position
+                                                      : 0)
+                                  : -1;
+        replica->behind_seconds = reported ? (int64_t)own->status.replica[node].behind_seconds : -1;
 }
 
 /* Returns an upper bound on the age of the data on this node's replica in microseconds, or -1 if it is

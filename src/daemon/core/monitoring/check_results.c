@@ -14,22 +14,22 @@
  * itself. The key changes whenever haven-core restarts on that node. This is necessary because the logical
  * clock that orders the records can repeat a value after a restart, so the other nodes would ignore a new
  * record with the old key. */
-static uint64_t check_record_key(const struct monitoring *w, int node, const struct config_group *g,
+static uint64_t check_record_key(const struct monitoring *mon, int node, const struct config_group *g,
                                  const struct config_check *check)
 {
-        struct incarnation now = cluster_incarnation(w->core->cluster, (uint8_t)node);
+        struct incarnation now = cluster_incarnation(mon->core->cluster, (uint8_t)node);
         char name[256];
 
-        text_format(name, sizeof(name), "%s\n%llu.%u\n%s\n%s", w->core->config->node[node].name,
+        text_format(name, sizeof(name), "%s\n%llu.%u\n%s\n%s", mon->core->config->node[node].name,
                     (unsigned long long)now.boot, (unsigned)now.core, g ? g->name : "", check->name);
         return alert_state_key(ALERT_RECORD_CHECK_RESULT, name);
 }
 
-static bool read_check_record_if_current(const struct monitoring *w, int node, uint64_t key,
+static bool read_check_record_if_current(const struct monitoring *mon, int node, uint64_t key,
                                          struct check_record *ret_record)
 {
-        struct incarnation now = cluster_incarnation(w->core->cluster, (uint8_t)node);
-        const struct alert_record *r = alert_state_get(w->alert_state, key);
+        struct incarnation now = cluster_incarnation(mon->core->cluster, (uint8_t)node);
+        const struct alert_record *r = alert_state_get(mon->alert_state, key);
 
         return r && check_record_decode(r->bytes, r->size, ret_record) && ret_record->boot == now.boot &&
                ret_record->core == now.core;
@@ -37,9 +37,9 @@ static bool read_check_record_if_current(const struct monitoring *w, int node, u
 
 /* Updates the check's record in the replicated alert state if the result has changed. Returns false if the
  * check has no result on this node, or if the record cannot be stored. */
-static bool publish_check_result(struct monitoring *w, uint64_t key, const struct config_check *check)
+static bool publish_check_result(struct monitoring *mon, uint64_t key, const struct config_check *check)
 {
-        const struct core *core = w->core;
+        const struct core *core = mon->core;
         uint8_t bytes[CHECK_RECORD_MAX];
         char text[REASON_TEXT_SIZE];
         struct check_result result;
@@ -49,11 +49,11 @@ static bool publish_check_result(struct monitoring *w, uint64_t key, const struc
             result.state == CHECK_STATE_UNKNOWN)
                 return false;
         bool up = result.state == CHECK_STATE_UP;
-        if (read_check_record_if_current(w, core->self, key, &r) && r.up == up &&
+        if (read_check_record_if_current(mon, core->self, key, &r) && r.up == up &&
             (up || r.reason == (uint8_t)result.reason))
                 return true;
-        if (!alert_state_get(w->alert_state, key) &&
-            alert_state_count(w->alert_state, ALERT_RECORD_CHECK_RESULT) >= CHECK_RESULT_RECORDS_MAX)
+        if (!alert_state_get(mon->alert_state, key) &&
+            alert_state_count(mon->alert_state, ALERT_RECORD_CHECK_RESULT) >= CHECK_RESULT_RECORDS_MAX)
                 return false;
         struct incarnation self = cluster_incarnation(core->cluster, (uint8_t)core->self);
         int64_t wall_us = monitoring_now().wall_us;
@@ -65,7 +65,7 @@ static bool publish_check_result(struct monitoring *w, uint64_t key, const struc
         /* Do not replicate the message of a successful check. It contains a response time or another
          * measurement, which would soon be outdated. */
         text_copy(r.text, sizeof(r.text), up ? "" : text);
-        return alert_state_put(w->alert_state, key, ALERT_RECORD_CHECK_RESULT, bytes,
+        return alert_state_put(mon->alert_state, key, ALERT_RECORD_CHECK_RESULT, bytes,
                                check_record_encode(&r, bytes), (uint32_t)(wall_us / 1000000)) == 0;
 }
 
@@ -77,10 +77,10 @@ static bool contains_key(const uint64_t *keys, size_t count, uint64_t key)
         return false;
 }
 
-void monitoring_publish_check_results(struct monitoring *w)
+void monitoring_publish_check_results(struct monitoring *mon)
 {
-        const struct config *c = w->core->config;
-        const struct config_node *n = &c->node[w->core->self];
+        const struct config *c = mon->core->config;
+        const struct config_node *n = &c->node[mon->core->self];
         uint64_t keys[CHECK_RESULT_RECORDS_MAX], from = 0;
         size_t count = 0;
 
@@ -89,16 +89,16 @@ void monitoring_publish_check_results(struct monitoring *w)
                 for (size_t k = 0;
                      k < (g ? g->check_count : n->check_count) && count < CHECK_RESULT_RECORDS_MAX; k++) {
                         const struct config_check *check = g ? &g->check[k] : &n->check[k];
-                        uint64_t key = check_record_key(w, w->core->self, g, check);
-                        if (publish_check_result(w, key, check))
+                        uint64_t key = check_record_key(mon, mon->core->self, g, check);
+                        if (publish_check_result(mon, key, check))
                                 keys[count++] = key;
                 }
         }
         for (const struct alert_record *r;
-             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_CHECK_RESULT, from));) {
+             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_CHECK_RESULT, from));) {
                 uint64_t key = r->key;
                 if (r->author == n->id && !contains_key(keys, count, key))
-                        alert_state_erase(w->alert_state, key,
+                        alert_state_erase(mon->alert_state, key,
                                           (uint32_t)(monitoring_now().wall_us / 1000000));
                 from = key + 1;
                 if (from == 0)
@@ -108,12 +108,13 @@ void monitoring_publish_check_results(struct monitoring *w)
 
 /* Appends the result of one check on `node` to `report`. A group's check is omitted if it has no result on
  * that node, because it usually runs on one node only. */
-static void append_check_json(const struct monitoring *w, int node, bool online, const struct config_group *g,
-                              const struct config_check *check, json_t *report)
+static void append_check_json(const struct monitoring *mon, int node, bool online,
+                              const struct config_group *g, const struct config_check *check, json_t *report)
 {
-        const struct config_node *n = &w->core->config->node[node];
+        const struct config_node *n = &mon->core->config->node[node];
         struct check_record r = {0};
-        bool known = online && read_check_record_if_current(w, node, check_record_key(w, node, g, check), &r);
+        bool known =
+                online && read_check_record_if_current(mon, node, check_record_key(mon, node, g, check), &r);
         int64_t age = known ? span_max(span_us(monitoring_now().wall_us - r.since_us), SPAN_ZERO).us : -1;
         const char *state = r.up ? "up" : "down", *no_result = online ? "" : "the node is offline";
 
@@ -125,9 +126,9 @@ static void append_check_json(const struct monitoring *w, int node, bool online,
                                                 view_json_string(known ? r.text : no_result)));
 }
 
-json_t *monitoring_remote_checks_json(const struct monitoring *w)
+json_t *monitoring_remote_checks_json(const struct monitoring *mon)
 {
-        const struct core *core = w->core;
+        const struct core *core = mon->core;
         const struct config *c = core->config;
         json_t *report = json_array();
         char text[CLUSTER_TEXT_SIZE];
@@ -139,10 +140,10 @@ json_t *monitoring_remote_checks_json(const struct monitoring *w)
                 bool online = cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text,
                                                  sizeof(text)) != NODE_OFFLINE;
                 for (size_t k = 0; k < n->check_count; k++)
-                        append_check_json(w, node, online, NULL, &n->check[k], report);
+                        append_check_json(mon, node, online, NULL, &n->check[k], report);
                 for (const struct config_group *g = c->group; online && g < c->group + c->group_count; g++)
                         for (size_t k = 0; k < g->check_count; k++)
-                                append_check_json(w, node, online, g, &g->check[k], report);
+                                append_check_json(mon, node, online, g, &g->check[k], report);
         }
         return report;
 }

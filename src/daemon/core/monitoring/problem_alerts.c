@@ -45,7 +45,7 @@ static bool decode_problem_record(const struct alert_record *r, struct problem *
         return valid;
 }
 
-static int write_problem_record(struct monitoring *w, struct problem p)
+static int write_problem_record(struct monitoring *mon, struct problem p)
 {
         uint8_t *bytes;
         size_t n;
@@ -53,7 +53,7 @@ static int write_problem_record(struct monitoring *w, struct problem p)
 
         if (error)
                 return error;
-        error = alert_state_put(w->alert_state, problem_record_key(&p), ALERT_RECORD_PROBLEM, bytes, n,
+        error = alert_state_put(mon->alert_state, problem_record_key(&p), ALERT_RECORD_PROBLEM, bytes, n,
                                 (uint32_t)(instant_wall_clock_us() / 1000000));
         free(bytes);
         return error;
@@ -69,15 +69,15 @@ static const char *get_problem_subject(const struct problem *p)
 }
 
 /* Records an event about the problem. For a watched service, the event's subject is the name of the watch. */
-static void log_problem_event(struct monitoring *w, const struct problem *p, enum reason_code code,
+static void log_problem_event(struct monitoring *mon, const struct problem *p, enum reason_code code,
                               const char *text)
 {
         const char *name = get_problem_subject(p);
         char subject[NAME_SIZE];
 
         text_format(subject, sizeof(subject), "%.*s", (int)strcspn(name, ":"), name);
-        core_log_event(w->core, "problem", code, subject, 0, text);
-        file_saver_mark_dirty(w->saver);
+        core_log_event(mon->core, "problem", code, subject, 0, text);
+        file_saver_mark_dirty(mon->saver);
 }
 
 /* Returns whether the problem's `cause` text already names the affected object and node. The event message
@@ -96,12 +96,13 @@ static bool cause_includes_location(const struct problem *p)
  *
  * In the record, `confirmed` is cleared while the alerts with the default events have not reported the problem
  * because it has a cause. They do so if it outlasts the cause. */
-static void announce_problem(struct monitoring *w, const struct problem *p, const struct problem *cause)
+static void announce_problem(struct monitoring *mon, const struct problem *p, const struct problem *cause)
 {
         char place[PROBLEM_SUBJECT_SIZE], brief[TITLE_SIZE + PROBLEM_TEXT_SIZE];
         char full[sizeof(brief) + PROBLEM_TEXT_SIZE + 16];
         struct problem known = {0}, record = *p;
-        bool is_known = decode_problem_record(alert_state_get(w->alert_state, problem_record_key(p)), &known);
+        bool is_known =
+                decode_problem_record(alert_state_get(mon->alert_state, problem_record_key(p)), &known);
         bool is_new = !is_known || known.severity < p->severity;
 
         /* A warning does not tell anybody that the service is down. */
@@ -110,7 +111,7 @@ static void announce_problem(struct monitoring *w, const struct problem *p, cons
         if (!is_new && (known.confirmed || cause))
                 return;
         record.confirmed = known.confirmed || !cause;
-        if (write_problem_record(w, record) < 0)
+        if (write_problem_record(mon, record) < 0)
                 /* Without a record, the problem would be announced again on every call. Skip it; the next
                  * attempt is in a second. */
                 return;
@@ -124,30 +125,30 @@ static void announce_problem(struct monitoring *w, const struct problem *p, cons
                 text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
         const char *text = strlen(full) < NOTIFICATION_TEXT_SIZE ? full : brief;
         if (!cause && !text_has_word(covered_problems, p->code))
-                alert_queue_notify_defaults(w->alert_queue, ALERT_PROBLEM, "problem", get_problem_subject(p),
-                                            text);
+                alert_queue_notify_defaults(mon->alert_queue, ALERT_PROBLEM, "problem",
+                                            get_problem_subject(p), text);
         if (!is_new)
                 return;
-        log_problem_event(w, p, CODE_PROBLEM_CONFIRMED, full);
-        core_raise_alert(w->core, ALERT_PROBLEM, "problem", get_problem_subject(p), text);
+        log_problem_event(mon, p, CODE_PROBLEM_CONFIRMED, full);
+        core_raise_alert(mon->core, ALERT_PROBLEM, "problem", get_problem_subject(p), text);
         if (!is_known && text_has_word(SERVER_PROBLEMS, p->code))
-                core_raise_alert(w->core, ALERT_DOWN, "problem", get_problem_subject(p), text);
+                core_raise_alert(mon->core, ALERT_DOWN, "problem", get_problem_subject(p), text);
 }
 
-static void announce_problem_cleared(struct monitoring *w, const struct problem *p)
+static void announce_problem_cleared(struct monitoring *mon, const struct problem *p)
 {
         char place[PROBLEM_SUBJECT_SIZE], text[TITLE_SIZE];
 
-        alert_state_erase(w->alert_state, problem_record_key(p),
+        alert_state_erase(mon->alert_state, problem_record_key(p),
                           (uint32_t)(instant_wall_clock_us() / 1000000));
         text_format(text, sizeof(text), "%s has cleared for %s", p->code, problem_format_subject(p, place));
-        log_problem_event(w, p, CODE_PROBLEM_CLEARED, text);
-        core_raise_alert(w->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
+        log_problem_event(mon, p, CODE_PROBLEM_CLEARED, text);
+        core_raise_alert(mon->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
         if (text_has_word(SERVER_PROBLEMS, p->code))
-                core_raise_alert(w->core, ALERT_UP, "problem", get_problem_subject(p), text);
+                core_raise_alert(mon->core, ALERT_UP, "problem", get_problem_subject(p), text);
         else if (p->confirmed && !text_has_word(covered_problems, p->code))
-                alert_queue_notify_defaults(w->alert_queue, ALERT_RESOLVED, "problem", get_problem_subject(p),
-                                            text);
+                alert_queue_notify_defaults(mon->alert_queue, ALERT_RESOLVED, "problem",
+                                            get_problem_subject(p), text);
 }
 
 static bool is_offline(const struct core *core, const char *name, instant now)
@@ -182,20 +183,21 @@ static bool problem_may_still_exist(const struct core *core, const struct proble
 
 /* Announces as resolved each problem that has been missing from the problem list for long enough. Problems
  * that have been missing for a shorter time are added to `absent`. */
-static void announce_cleared_problems(struct monitoring *w, instant now, struct problem_list *absent)
+static void announce_cleared_problems(struct monitoring *mon, instant now, struct problem_list *absent)
 {
         const struct alert_record *r;
         struct problem p;
 
-        for (uint64_t from = 0; (r = alert_state_next_record(w->alert_state, ALERT_RECORD_PROBLEM, from));) {
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_PROBLEM, from));) {
                 from = r->key + 1;
-                if (!decode_problem_record(r, &p) || problem_may_still_exist(w->core, &p, now))
+                if (!decode_problem_record(r, &p) || problem_may_still_exist(mon->core, &p, now))
                         continue;
-                const struct problem *before = problem_list_find(&w->disappeared_problems, &p);
+                const struct problem *before = problem_list_find(&mon->disappeared_problems, &p);
                 instant since = {before ? before->since_us : now.us};
                 span needed = p.severity == SEVERITY_WARNING ? WARNING_CLEAR_DELAY : PROBLEM_CLEAR_DELAY;
                 if (instant_reached(now, instant_add(since, needed))) {
-                        announce_problem_cleared(w, &p);
+                        announce_problem_cleared(mon, &p);
                         continue;
                 }
                 p.since_us = since.us;
@@ -205,24 +207,24 @@ static void announce_cleared_problems(struct monitoring *w, instant now, struct 
         }
 }
 
-void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role role)
+void monitoring_announce_problems(struct monitoring *mon, enum alert_queue_role role)
 {
         struct problem_list absent = {0};
 
-        if (!w->core->problems || w->core->exiting)
+        if (!mon->core->problems || mon->core->exiting)
                 return;
         /* Announcing a problem can cause the list to be rebuilt, so fetch the list again in each iteration,
          * and copy the entry. */
-        for (size_t i = 0; role != ALERT_QUEUE_STANDBY && i < core_problems_get_list(w->core)->count; i++) {
-                const struct problem p = core_problems_get_list(w->core)->item[i];
+        for (size_t i = 0; role != ALERT_QUEUE_STANDBY && i < core_problems_get_list(mon->core)->count; i++) {
+                const struct problem p = core_problems_get_list(mon->core)->item[i];
                 const struct problem cause =
-                        core_problems_get_list(w->core)->item[p.caused_by ? (size_t)p.caused_by - 1 : i];
+                        core_problems_get_list(mon->core)->item[p.caused_by ? (size_t)p.caused_by - 1 : i];
                 if (p.confirmed)
-                        announce_problem(w, &p, p.caused_by ? &cause : NULL);
+                        announce_problem(mon, &p, p.caused_by ? &cause : NULL);
         }
         /* A node without a leader sees too little of the cluster to know that a problem has ended. */
         if (role == ALERT_QUEUE_LEADER)
-                announce_cleared_problems(w, instant_now(), &absent);
-        problem_list_free(&w->disappeared_problems);
-        w->disappeared_problems = absent;
+                announce_cleared_problems(mon, instant_now(), &absent);
+        problem_list_free(&mon->disappeared_problems);
+        mon->disappeared_problems = absent;
 }

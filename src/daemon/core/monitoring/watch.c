@@ -43,18 +43,18 @@ struct watch_time monitoring_now(void)
 
 static void on_evaluation_timer(uv_timer_t *timer);
 
-static void arm_evaluation_timer(struct monitoring *w, int64_t ms)
+static void arm_evaluation_timer(struct monitoring *mon, int64_t ms)
 {
-        if (uv_is_active((uv_handle_t *)&w->evaluation_timer) &&
-            uv_timer_get_due_in(&w->evaluation_timer) <= (uint64_t)ms)
+        if (uv_is_active((uv_handle_t *)&mon->evaluation_timer) &&
+            uv_timer_get_due_in(&mon->evaluation_timer) <= (uint64_t)ms)
                 return;
-        uv_update_time(w->core->loop);
-        uv_timer_start(&w->evaluation_timer, on_evaluation_timer, (uint64_t)ms, 0);
+        uv_update_time(mon->core->loop);
+        uv_timer_start(&mon->evaluation_timer, on_evaluation_timer, (uint64_t)ms, 0);
 }
 
-void monitoring_schedule_notifications(struct monitoring *w)
+void monitoring_schedule_notifications(struct monitoring *mon)
 {
-        arm_evaluation_timer(w, EVALUATION_DELAY_MS);
+        arm_evaluation_timer(mon, EVALUATION_DELAY_MS);
 }
 
 /* --- Check IDs --- */
@@ -68,62 +68,63 @@ static int compare_ids(const void *a, const void *b)
         return x->watched != y->watched ? (x->watched < y->watched ? -1 : 1) : x->check - y->check;
 }
 
-/* Builds `w->id` (the check IDs) and `w->key` (each monitored service's key in the replicated alert state).
+/* Builds `mon->id` (the check IDs) and `mon->key` (each monitored service's key in the replicated alert state).
  * The ID of a check is a hash of the names of its watch, service, host and check. It thus stays the same
  * after a reload or a restart of haven-core, so that the check's saved result is found again. If two hashes
  * collide, one check gets the next free ID. */
-static int build_check_ids(struct monitoring *w)
+static int build_check_ids(struct monitoring *mon)
 {
-        const struct config *c = w->core->config;
-        size_t count = watches_target_count(w->watches), n = 0;
+        const struct config *c = mon->core->config;
+        size_t count = watches_target_count(mon->watches), n = 0;
         char name[WATCH_TARGET_NAME_SIZE], text[WATCH_TARGET_NAME_SIZE + NAME_SIZE];
 
-        free(w->id);
-        free(w->key);
-        w->id_count = 0;
-        w->id = calloc(count * CHECKS_MAX + 1, sizeof(*w->id));
-        w->key = calloc(count + 1, sizeof(*w->key));
-        if (!w->id || !w->key)
+        free(mon->id);
+        free(mon->key);
+        mon->id_count = 0;
+        mon->id = calloc(count * CHECKS_MAX + 1, sizeof(*mon->id));
+        mon->key = calloc(count + 1, sizeof(*mon->key));
+        if (!mon->id || !mon->key)
                 return -ENOMEM;
         for (size_t i = 0; i < count; i++) {
-                const struct watch_target *t = watches_get_target(w->watches, i);
+                const struct watch_target *t = watches_get_target(mon->watches, i);
                 const struct config_service *s = &c->watch[t->watch].service[t->service];
-                watch_target_name(w->watches, t, name);
-                w->key[i] = alert_state_key(ALERT_RECORD_SERVICE_STATE, name);
+                watch_target_name(mon->watches, t, name);
+                mon->key[i] = alert_state_key(ALERT_RECORD_SERVICE_STATE, name);
                 for (size_t k = 0; k < s->check_count; k++) {
                         text_format(text, sizeof(text), "%s/%s", name, s->check[k].name);
-                        w->id[n++] = (struct watch_check_id){.id = WATCH_CHECK_ID_FLAG | text_hash(text) >> 2,
-                                                             .watched = (uint32_t)i,
-                                                             .check = (uint8_t)k};
+                        mon->id[n++] =
+                                (struct watch_check_id){.id = WATCH_CHECK_ID_FLAG | text_hash(text) >> 2,
+                                                        .watched = (uint32_t)i,
+                                                        .check = (uint8_t)k};
                 }
         }
-        qsort(w->id, n, sizeof(*w->id), compare_ids);
+        qsort(mon->id, n, sizeof(*mon->id), compare_ids);
         for (size_t i = 1; i < n; i++)
-                if (w->id[i].id <= w->id[i - 1].id)
-                        w->id[i].id = w->id[i - 1].id + 1;
-        w->id_count = n;
+                if (mon->id[i].id <= mon->id[i - 1].id)
+                        mon->id[i].id = mon->id[i - 1].id + 1;
+        mon->id_count = n;
         return 0;
 }
 
-static const struct watch_check_id *find_check_id(const struct monitoring *w, uint32_t id)
+static const struct watch_check_id *find_check_id(const struct monitoring *mon, uint32_t id)
 {
-        size_t low = 0, high = w->id_count;
+        size_t low = 0, high = mon->id_count;
 
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
-                if (w->id[middle].id < id)
+                if (mon->id[middle].id < id)
                         low = middle + 1;
                 else
                         high = middle;
         }
-        return low < w->id_count && w->id[low].id == id ? &w->id[low] : NULL;
+        return low < mon->id_count && mon->id[low].id == id ? &mon->id[low] : NULL;
 }
 
 /* --- Deciding on notifications --- */
 
 static void on_notification(void *user, const struct watch_notification *n)
 {
-        struct monitoring *w = user;
+        struct monitoring *mon = user;
         const struct watch_target *t = n->target;
         const struct watch_suppression *m;
         char name[WATCH_TARGET_NAME_SIZE], text[WATCH_TARGET_TEXT_SIZE + 96], lasted[SPAN_TEXT_SIZE];
@@ -139,7 +140,7 @@ static void on_notification(void *user, const struct watch_notification *n)
                         t->text);
                 break;
         case ALERT_ACKNOWLEDGED:
-                m = watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, time.now);
+                m = watches_find_suppression(mon->watches, t, SUPPRESSION_ACKNOWLEDGED, time.now);
                 text_format(text, sizeof(text), "by %s%s%s", m ? m->who : "an unknown user",
                             m && m->text[0] ? ": " : "", m ? m->text : "");
                 break;
@@ -154,62 +155,62 @@ static void on_notification(void *user, const struct watch_notification *n)
         case ALERT_RESOLVED:
         case ALERT_QUORUM_LOST: text_copy(text, sizeof(text), t->text); break;
         }
-        alert_queue_add(w->alert_queue, n->alert, n->event, "watch", watch_target_name(w->watches, t, name),
-                        text, n->id);
+        alert_queue_add(mon->alert_queue, n->alert, n->event, "watch",
+                        watch_target_name(mon->watches, t, name), text, n->id);
 }
 
 /* On the leader, removes the acknowledgments of failures that have ended, and the silences that have
  * expired. */
-static void expire_suppressions(struct monitoring *w)
+static void expire_suppressions(struct monitoring *mon)
 {
         instant now = instant_now();
 
-        if (!instant_reached(now, w->leader_since))
+        if (!instant_reached(now, mon->leader_since))
                 return;
-        for (size_t i = watches_suppression_count(w->watches); i-- > 0;) {
-                struct watch_suppression m = *watches_get_suppression(w->watches, i);
+        for (size_t i = watches_suppression_count(mon->watches); i-- > 0;) {
+                struct watch_suppression m = *watches_get_suppression(mon->watches, i);
                 if (instant_reached(now, m.until) || (m.type == SUPPRESSION_ACKNOWLEDGED &&
-                                                      !watches_suppression_covers_failure(w->watches, &m)))
-                        monitoring_remove_suppression(w, m.type, m.about);
+                                                      !watches_suppression_covers_failure(mon->watches, &m)))
+                        monitoring_remove_suppression(mon, m.type, m.about);
         }
 }
 
 /* On the leader, writes the remaining time of each alert silence (`haven silence`) to the replicated alert
  * state once a minute. Only the leader's clock decides when a silence ends. A node that joins later or
  * becomes the leader continues from the recorded value. */
-static void publish_remaining_silence_times(struct monitoring *w, instant now)
+static void publish_remaining_silence_times(struct monitoring *mon, instant now)
 {
         bool any = false;
 
-        if (!instant_reached(now, w->leader_since) ||
-            !instant_reached(now, instant_add(w->silences_updated, SILENCE_UPDATE_INTERVAL)))
+        if (!instant_reached(now, mon->leader_since) ||
+            !instant_reached(now, instant_add(mon->silences_updated, SILENCE_UPDATE_INTERVAL)))
                 return;
-        w->silences_updated = now;
-        expire_suppressions(w);
-        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
-                struct watch_suppression m = *watches_get_suppression(w->watches, i);
+        mon->silences_updated = now;
+        expire_suppressions(mon);
+        for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
+                struct watch_suppression m = *watches_get_suppression(mon->watches, i);
                 if (m.until.us == INSTANT_NEVER.us)
                         continue;
-                monitoring_add_suppression(w, &m);
+                monitoring_add_suppression(mon, &m);
                 any = true;
         }
         if (any)
-                monitoring_schedule_save(w);
+                monitoring_schedule_save(mon);
 }
 
 static void on_evaluation_timer(uv_timer_t *timer)
 {
-        struct monitoring *w = timer->data;
+        struct monitoring *mon = timer->data;
         struct watch_time time = monitoring_now();
 
         /* Replicate a service's failure to the other nodes before queuing a notification about it. */
-        monitoring_publish_changed_services(w);
-        instant next = watches_send_due_notifications(w->watches, &time, on_notification, w);
-        monitoring_publish_changed_services(w);
-        expire_suppressions(w);
-        alert_queue_deliver_due(w->alert_queue);
+        monitoring_publish_changed_services(mon);
+        instant next = watches_send_due_notifications(mon->watches, &time, on_notification, mon);
+        monitoring_publish_changed_services(mon);
+        expire_suppressions(mon);
+        alert_queue_deliver_due(mon->alert_queue);
         if (next.us != INSTANT_NEVER.us)
-                arm_evaluation_timer(w, span_to_ms(span_between(time.now, next)));
+                arm_evaluation_timer(mon, span_to_ms(span_between(time.now, next)));
 }
 
 /* Keeps the last result of each `trap` check in the replicated alert state, and restores it when such a check
@@ -219,10 +220,10 @@ static void on_evaluation_timer(uv_timer_t *timer)
 
 #define TIME_TOLERANCE_US 100000
 
-static bool read_trap_record(const struct monitoring *w, const char *name, struct trap_record *ret_history)
+static bool read_trap_record(const struct monitoring *mon, const char *name, struct trap_record *ret_history)
 {
         const struct alert_record *r =
-                alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, name));
+                alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, name));
 
         return r && trap_record_decode(r->bytes, r->size, ret_history) == 0;
 }
@@ -240,55 +241,55 @@ static bool is_same_trap(const struct trap_record *a, const struct trap_record *
 
 /* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
  * that an outside program sends to haven. */
-static void monitoring_record_trap(struct monitoring *w, const struct watch_check_id *k,
+static void monitoring_record_trap(struct monitoring *mon, const struct watch_check_id *k,
                                    const struct check_result *result)
 {
-        const struct watch_target *t = watches_get_target(w->watches, k->watched);
+        const struct watch_target *t = watches_get_target(mon->watches, k->watched);
         struct watch_time time = monitoring_now();
         struct trap_record history = {.status = result->detail}, known;
         uint8_t bytes[TRAP_RECORD_SIZE_MAX];
 
         if (result->trap_at.us == 0)
                 return;
-        trap_record_format_name(w->watches, t, k->check, history.name);
+        trap_record_format_name(mon->watches, t, k->check, history.name);
         text_copy(history.message, sizeof(history.message), result->message ? result->message : "");
         history.wall_us = time.wall_us - span_between(result->trap_at, time.now).us;
-        if (read_trap_record(w, history.name, &known) && is_same_trap(&history, &known))
+        if (read_trap_record(mon, history.name, &known) && is_same_trap(&history, &known))
                 return;
-        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, history.name),
+        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, history.name),
                         ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&history, bytes),
                         (uint32_t)(time.wall_us / 1000000));
-        file_saver_mark_dirty(w->saver);
+        file_saver_mark_dirty(mon->saver);
 }
 
 /* Initializes a `trap` check that is starting on this node with the last result that an outside program sent
  * for it, possibly to another node. */
-static void monitoring_restore_trap(struct monitoring *w, const struct watch_check_id *k)
+static void monitoring_restore_trap(struct monitoring *mon, const struct watch_check_id *k)
 {
-        const struct watch_target *t = watches_get_target(w->watches, k->watched);
+        const struct watch_target *t = watches_get_target(mon->watches, k->watched);
         struct watch_time time = monitoring_now();
         char name[TRAP_RECORD_NAME_SIZE];
         struct trap_record history;
 
-        if (read_trap_record(w, trap_record_format_name(w->watches, t, k->check, name), &history))
-                checker_restore_trap(w->core->checker, k->id, watch_wall_to_instant(history.wall_us, &time),
+        if (read_trap_record(mon, trap_record_format_name(mon->watches, t, k->check, name), &history))
+                checker_restore_trap(mon->core->checker, k->id, watch_wall_to_instant(history.wall_us, &time),
                                      history.status, history.message);
 }
 
 /* Erases the saved results of `trap` checks that are no longer configured from the replicated alert state. */
-static void monitoring_prune_traps(struct monitoring *w)
+static void monitoring_prune_traps(struct monitoring *mon)
 {
         uint32_t wall = (uint32_t)(monitoring_now().wall_us / 1000000);
         const struct alert_record *r;
 
         for (uint64_t from = 0;
-             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
+             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
                 uint64_t key = r->key;
                 struct trap_record history;
 
                 if (trap_record_decode(r->bytes, r->size, &history) < 0 ||
-                    !trap_record_check_is_configured(w->core->config, history.name))
-                        alert_state_erase(w->alert_state, key, wall);
+                    !trap_record_check_is_configured(mon->core->config, history.name))
+                        alert_state_erase(mon->alert_state, key, wall);
                 from = key + 1;
         }
 }
@@ -298,23 +299,23 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
         static const enum watch_target_state states[] = {[CHECK_STATE_UNKNOWN] = WATCH_TARGET_UNKNOWN,
                                                          [CHECK_STATE_UP] = WATCH_TARGET_UP,
                                                          [CHECK_STATE_DOWN] = WATCH_TARGET_DOWN};
-        struct monitoring *w = core->monitoring;
-        const struct watch_check_id *k = w ? find_check_id(w, id) : NULL;
+        struct monitoring *mon = core->monitoring;
+        const struct watch_check_id *k = mon ? find_check_id(mon, id) : NULL;
         struct watch_time time = monitoring_now();
         char text[WATCH_TARGET_TEXT_SIZE + 96];
 
         if (!k)
                 return;
-        const struct watch_target *t = watches_get_target(w->watches, k->watched);
+        const struct watch_target *t = watches_get_target(mon->watches, k->watched);
         const struct config_watch *c = &core->config->watch[t->watch];
         enum watch_target_state before = t->state;
         int failures = result->reason == REASON_NO_CHECKER || result->cannot_probe ? -1 : result->failures;
-        watches_record_result(w->watches, k->watched, k->check,
+        watches_record_result(mon->watches, k->watched, k->check,
                               result->cannot_probe ? WATCH_TARGET_UNCHECKABLE : states[result->state],
                               failures, result->text, &time);
-        monitoring_record_trap(w, k, result);
-        if (t->state == WATCH_TARGET_DOWN && watches_has_enough_failures_to_alert(w->watches, k->watched))
-                monitoring_schedule_notifications(w);
+        monitoring_record_trap(mon, k, result);
+        if (t->state == WATCH_TARGET_DOWN && watches_has_enough_failures_to_alert(mon->watches, k->watched))
+                monitoring_schedule_notifications(mon);
         if (t->state == before)
                 return;
         text_format(text, sizeof(text), "%s@%s: %s", c->service[t->service].name, c->host[t->host], t->text);
@@ -324,35 +325,36 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
                 core_log_event(core, "watch-unknown", CODE_WATCH_UNKNOWN, c->name, 0, text);
         else if (before == WATCH_TARGET_DOWN || before == WATCH_TARGET_UNCHECKABLE)
                 core_log_event(core, "watch-up", CODE_WATCH_RECOVERED, c->name, 0, text);
-        monitoring_schedule_notifications(w);
+        monitoring_schedule_notifications(mon);
 }
 
 /* --- Which node runs a watch --- */
 
-static void start_or_stop_checks(struct monitoring *w, int watch, bool here)
+static void start_or_stop_checks(struct monitoring *mon, int watch, bool here)
 {
-        struct core *core = w->core;
+        struct core *core = mon->core;
 
-        for (size_t i = 0; i < w->id_count && core->checker; i++) {
-                const struct watch_target *t = watches_get_target(w->watches, w->id[i].watched);
+        for (size_t i = 0; i < mon->id_count && core->checker; i++) {
+                const struct watch_target *t = watches_get_target(mon->watches, mon->id[i].watched);
                 const struct config_service *s = &core->config->watch[t->watch].service[t->service];
                 if (t->watch != watch)
                         continue;
                 if (!here) {
-                        checker_stop_check(core->checker, w->id[i].id);
+                        checker_stop_check(core->checker, mon->id[i].id);
                         continue;
                 }
-                checker_discard_stale_state(core->checker, w->id[i].id, t->state == WATCH_TARGET_DOWN);
-                int error = checker_start_check(core->checker, w->id[i].id,
-                                                s->check[w->id[i].check].check[t->host]);
+                checker_discard_stale_state(core->checker, mon->id[i].id, t->state == WATCH_TARGET_DOWN);
+                int error = checker_start_check(core->checker, mon->id[i].id,
+                                                s->check[mon->id[i].check].check[t->host]);
                 if (error)
                         log_error(
                                 "watch %s: check %s of %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
-                                core->config->watch[watch].name, s->check[w->id[i].check].name,
+                                core->config->watch[watch].name, s->check[mon->id[i].check].name,
                                 core->config->watch[watch].host[t->host], strerror(-error));
-                checker_report_each_failure(core->checker, w->id[i].id,
-                                            watches_max_failures_before_alert(w->watches, w->id[i].watched));
-                monitoring_restore_trap(w, &w->id[i]);
+                checker_report_each_failure(
+                        core->checker, mon->id[i].id,
+                        watches_max_failures_before_alert(mon->watches, mon->id[i].watched));
+                monitoring_restore_trap(mon, &mon->id[i]);
         }
 }
 
@@ -366,86 +368,86 @@ static bool should_run_watch_locally(const struct core *core, const struct confi
                !cluster_is_group_parked(core->cluster, (uint8_t)g);
 }
 
-static bool is_synced_with_peers(const struct monitoring *w, instant now)
+static bool is_synced_with_peers(const struct monitoring *mon, instant now)
 {
-        struct core *core = w->core;
+        struct core *core = mon->core;
         char text[CLUSTER_TEXT_SIZE];
 
         for (int i = 0; i < (int)core->config->node_count; i++)
                 if (i != core->self && core->config->node[i].name[0] &&
-                    !alert_state_is_peer_synced(w->alert_state, i) &&
+                    !alert_state_is_peer_synced(mon->alert_state, i) &&
                     cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)) != NODE_OFFLINE)
                         return false;
         return true;
 }
 
-static enum alert_queue_role get_alert_delivery_role(const struct monitoring *w, instant now)
+static enum alert_queue_role get_alert_delivery_role(const struct monitoring *mon, instant now)
 {
-        if (w->leader_since.us == INSTANT_NEVER.us)
-                return instant_reached(now, instant_add(w->leader_seen, NO_LEADER_TIMEOUT))
+        if (mon->leader_since.us == INSTANT_NEVER.us)
+                return instant_reached(now, instant_add(mon->leader_seen, NO_LEADER_TIMEOUT))
                                ? ALERT_QUEUE_LEADERLESS
                                : ALERT_QUEUE_STANDBY;
-        if (instant_reached(now, instant_add(w->leader_since, NEW_LEADER_ALERT_DELAY_MAX)))
+        if (instant_reached(now, instant_add(mon->leader_since, NEW_LEADER_ALERT_DELAY_MAX)))
                 return ALERT_QUEUE_LEADER;
-        return instant_reached(now, instant_add(w->leader_since, NEW_LEADER_ALERT_DELAY_MIN)) &&
-                               is_synced_with_peers(w, now)
+        return instant_reached(now, instant_add(mon->leader_since, NEW_LEADER_ALERT_DELAY_MIN)) &&
+                               is_synced_with_peers(mon, now)
                        ? ALERT_QUEUE_LEADER
                        : ALERT_QUEUE_STANDBY;
 }
 
 void core_watch_update(struct core *core)
 {
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
         instant now = instant_now();
 
-        if (!w)
+        if (!mon)
                 return;
         uint8_t leader = cluster_leader(core->cluster);
         bool leads = leader == core->self && cluster_has_lease(core->cluster, now);
         if (leader != NODE_NONE)
-                w->leader_seen = now;
+                mon->leader_seen = now;
         if (!leads)
-                w->leader_since = INSTANT_NEVER;
-        else if (w->leader_since.us == INSTANT_NEVER.us)
-                w->leader_since = now;
+                mon->leader_since = INSTANT_NEVER;
+        else if (mon->leader_since.us == INSTANT_NEVER.us)
+                mon->leader_since = now;
         for (int i = 0; i < (int)core->config->watch_count; i++) {
                 bool here = should_run_watch_locally(core, &core->config->watch[i], leads);
-                if (here == watches_is_run_locally(w->watches, i))
+                if (here == watches_is_run_locally(mon->watches, i))
                         continue;
                 struct watch_time time = monitoring_now();
                 log_info("watch %s: %s", core->config->watch[i].name,
                          here ? "now runs on this node" : "no longer runs on this node");
-                watches_set_run_locally(w->watches, i, here, &time);
-                start_or_stop_checks(w, i, here);
-                monitoring_schedule_notifications(w);
+                watches_set_run_locally(mon->watches, i, here, &time);
+                start_or_stop_checks(mon, i, here);
+                monitoring_schedule_notifications(mon);
         }
-        publish_remaining_silence_times(w, now);
-        alert_queue_set_role(w->alert_queue, get_alert_delivery_role(w, now));
+        publish_remaining_silence_times(mon, now);
+        alert_queue_set_role(mon->alert_queue, get_alert_delivery_role(mon, now));
 }
 
 static void on_tick(uv_timer_t *timer)
 {
-        struct monitoring *w = timer->data;
+        struct monitoring *mon = timer->data;
 
-        core_watch_update(w->core);
-        monitoring_announce_problems(w, get_alert_delivery_role(w, instant_now()));
-        monitoring_publish_check_results(w);
+        core_watch_update(mon->core);
+        monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
+        monitoring_publish_check_results(mon);
 }
 
 /* --- Setup and shutdown --- */
 
 static int encode_alert_state(void *user, uint8_t **ret_bytes, size_t *ret_n)
 {
-        struct monitoring *w = user;
+        struct monitoring *mon = user;
 
-        return alert_state_encode(w->alert_state, ret_bytes, ret_n);
+        return alert_state_encode(mon->alert_state, ret_bytes, ret_n);
 }
 
 static void on_delivery_error(void *user, const char *alert, const char *text)
 {
-        struct monitoring *w = user;
+        struct monitoring *mon = user;
 
-        core_log_event(w->core, "alert", CODE_ALERT_DELIVERY, alert, 0, text);
+        core_log_event(mon->core, "alert", CODE_ALERT_DELIVERY, alert, 0, text);
 }
 
 static void on_alert_queue_change(void *user)
@@ -455,66 +457,66 @@ static void on_alert_queue_change(void *user)
 
 int core_watch_open(struct core *core)
 {
-        struct monitoring *w = calloc(1, sizeof(*w));
+        struct monitoring *mon = calloc(1, sizeof(*mon));
         char program[PATH_SIZE], path[PATH_SIZE];
         const struct alert_queue_hooks hooks = {
-                .on_delivery_event = on_delivery_error, .on_change = on_alert_queue_change, .user = w};
+                .on_delivery_event = on_delivery_error, .on_change = on_alert_queue_change, .user = mon};
         uint64_t instance;
 
-        if (!w)
+        if (!mon)
                 return -ENOMEM;
-        core->monitoring = w;
-        w->core = core;
-        w->leader_since = INSTANT_NEVER;
-        w->leader_seen = instant_now();
+        core->monitoring = mon;
+        mon->core = core;
+        mon->leader_since = INSTANT_NEVER;
+        mon->leader_seen = instant_now();
         randombytes_buf(&instance, sizeof(instance));
-        uv_timer_init(core->loop, &w->evaluation_timer);
-        uv_timer_init(core->loop, &w->tick);
-        w->evaluation_timer.data = w->tick.data = w;
-        w->alert_state = alert_state_new(core->config->node[core->self].id, instance);
-        w->watches = watches_new(core->config);
-        int error = w->alert_state && w->watches ? build_check_ids(w) : -ENOMEM;
+        uv_timer_init(core->loop, &mon->evaluation_timer);
+        uv_timer_init(core->loop, &mon->tick);
+        mon->evaluation_timer.data = mon->tick.data = mon;
+        mon->alert_state = alert_state_new(core->config->node[core->self].id, instance);
+        mon->watches = watches_new(core->config);
+        int error = mon->alert_state && mon->watches ? build_check_ids(mon) : -ENOMEM;
         if (!error)
                 error = path_join(core->options.state_dir, ALERT_STATE_FILE_NAME, path);
         if (!error)
-                error = file_saver_new(core->loop, path, encode_alert_state, w, &w->saver);
+                error = file_saver_new(core->loop, path, encode_alert_state, mon, &mon->saver);
         if (!error)
                 error = path_find_program("haven-alert", program);
         if (!error)
-                error = alert_queue_new(core->loop, core->config, core->self, w->alert_state, program, &hooks,
-                                        &w->alert_queue);
+                error = alert_queue_new(core->loop, core->config, core->self, mon->alert_state, program,
+                                        &hooks, &mon->alert_queue);
         if (error)
                 return error;
-        monitoring_load_alert_state(w, path);
-        uv_timer_start(&w->tick, on_tick, TICK_MS, TICK_MS);
+        monitoring_load_alert_state(mon, path);
+        uv_timer_start(&mon->tick, on_tick, TICK_MS, TICK_MS);
         return 0;
 }
 
 int core_watch_reload(struct core *core)
 {
-        struct monitoring *w = core->monitoring;
-        struct watches *before = w->watches, *fresh = watches_new(core->config);
-        struct watch_check_id *old = w->id;
-        size_t old_count = w->id_count;
+        struct monitoring *mon = core->monitoring;
+        struct watches *before = mon->watches, *fresh = watches_new(core->config);
+        struct watch_check_id *old = mon->id;
+        size_t old_count = mon->id_count;
 
         if (!fresh)
                 return -ENOMEM;
         watches_inherit_state(fresh, before);
-        w->watches = fresh;
-        w->id = NULL;
-        int error = build_check_ids(w);
+        mon->watches = fresh;
+        mon->id = NULL;
+        int error = build_check_ids(mon);
         watches_free(before);
-        alert_queue_reload(w->alert_queue, core->config, core->self);
+        alert_queue_reload(mon->alert_queue, core->config, core->self);
         for (size_t i = 0; core->checker && i < old_count; i++)
-                if (!find_check_id(w, old[i].id))
+                if (!find_check_id(mon, old[i].id))
                         checker_stop_check(core->checker, old[i].id);
         free(old);
-        monitoring_prune_traps(w);
+        monitoring_prune_traps(mon);
         for (int i = 0; i < (int)core->config->watch_count; i++)
-                if (watches_is_run_locally(w->watches, i))
-                        start_or_stop_checks(w, i, true);
+                if (watches_is_run_locally(mon->watches, i))
+                        start_or_stop_checks(mon, i, true);
         core_watch_update(core);
-        monitoring_schedule_notifications(w);
+        monitoring_schedule_notifications(mon);
         return error;
 }
 
@@ -551,28 +553,28 @@ void core_raise_alert(struct core *core, unsigned on, const char *kind, const ch
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct monitoring *w = handle->data;
+        struct monitoring *mon = handle->data;
 
-        if (--w->handles == 0)
-                free(w);
+        if (--mon->handles == 0)
+                free(mon);
 }
 
 void core_watch_close(struct core *core)
 {
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
 
-        if (!w)
+        if (!mon)
                 return;
         core->monitoring = NULL;
-        alert_probes_free(w->probes);
-        alert_queue_free(w->alert_queue);
-        file_saver_free(w->saver);
-        watches_free(w->watches);
-        alert_state_free(w->alert_state);
-        problem_list_free(&w->disappeared_problems);
-        free(w->id);
-        free(w->key);
-        w->handles = 2;
-        uv_close((uv_handle_t *)&w->evaluation_timer, on_closed);
-        uv_close((uv_handle_t *)&w->tick, on_closed);
+        alert_probes_free(mon->probes);
+        alert_queue_free(mon->alert_queue);
+        file_saver_free(mon->saver);
+        watches_free(mon->watches);
+        alert_state_free(mon->alert_state);
+        problem_list_free(&mon->disappeared_problems);
+        free(mon->id);
+        free(mon->key);
+        mon->handles = 2;
+        uv_close((uv_handle_t *)&mon->evaluation_timer, on_closed);
+        uv_close((uv_handle_t *)&mon->tick, on_closed);
 }

@@ -49,28 +49,29 @@ struct monitoring {
 struct watch_time monitoring_now(void);
 /* Starts a short timer after which any due notifications are sent. Call this when the state of a monitored
  * service or an alert suppression has changed. */
-void monitoring_schedule_notifications(struct monitoring *w);
+void monitoring_schedule_notifications(struct monitoring *mon);
 /* Schedules a write of the replicated alert state to disk. This function and the next four are defined in
  * watch_state.c. */
-void monitoring_schedule_save(struct monitoring *w);
+void monitoring_schedule_save(struct monitoring *mon);
 /* Loads the saved alert state and applies it to the watches. Logs an error if the file is damaged or
  * unreadable. */
-void monitoring_load_alert_state(struct monitoring *w, const char *path);
+void monitoring_load_alert_state(struct monitoring *mon, const char *path);
 /* Writes the changed states of the services that this node checks to the replicated alert state. */
-void monitoring_publish_changed_services(struct monitoring *w);
+void monitoring_publish_changed_services(struct monitoring *mon);
 /* Adds an alert suppression (an acknowledgment, a silence or a disabled check), and replicates it to all
  * nodes. Returns 0 or a negative errno. */
-int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark);
+int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppression *mark);
 /* Removes an alert suppression (an acknowledgment, a silence or a disabled check) on all nodes. */
-void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about);
+void monitoring_remove_suppression(struct monitoring *mon, enum watch_suppression_type kind,
+                                   const char *about);
 /* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
  * problem_alerts.c. */
-void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role role);
+void monitoring_announce_problems(struct monitoring *mon, enum alert_queue_role role);
 /* Replicates the results of the node and group health checks that run on this node, so that other nodes can
  * display them. Called once a second. Defined in check_results.c. */
-void monitoring_publish_check_results(struct monitoring *w);
+void monitoring_publish_check_results(struct monitoring *mon);
 /* Returns the results of the checks that run on other nodes, as a new JSON array. */
-json_t *monitoring_remote_checks_json(const struct monitoring *w);
+json_t *monitoring_remote_checks_json(const struct monitoring *mon);
 
 /* The number of services of a watch in each state, as reported by the node that runs the watch. */
 struct watch_summary {
@@ -79,4 +80,4 @@ struct watch_summary {
 };
 /* Gets the numbers of services in a `watch` section that are up, down and unknown. Returns false if no node
  * has reported these numbers. */
-bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary);
+bool monitoring_get_watch_summary(const struct monitoring *mon, int watch, struct watch_summary *ret_summary);

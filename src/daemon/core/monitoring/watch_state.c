@@ -20,27 +20,27 @@ static uint32_t wall_clock_seconds(void)
         return (uint32_t)time(NULL);
 }
 
-static int find_service_by_key(const struct monitoring *w, uint64_t key)
+static int find_service_by_key(const struct monitoring *mon, uint64_t key)
 {
-        for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                if (w->key[i] == key)
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++)
+                if (mon->key[i] == key)
                         return (int)i;
         return -ENOENT;
 }
 
-void monitoring_schedule_save(struct monitoring *w)
+void monitoring_schedule_save(struct monitoring *mon)
 {
-        file_saver_mark_dirty(w->saver);
+        file_saver_mark_dirty(mon->saver);
 }
 
-static void publish_service_state(struct monitoring *w, size_t i)
+static void publish_service_state(struct monitoring *mon, size_t i)
 {
         uint8_t bytes[WATCH_RECORD_MAX];
-        size_t n = watch_encode_target(w->watches, i, bytes);
+        size_t n = watch_encode_target(mon->watches, i, bytes);
 
         if (n == 0)
-                alert_state_erase(w->alert_state, w->key[i], wall_clock_seconds());
-        else if (alert_state_put(w->alert_state, w->key[i], ALERT_RECORD_SERVICE_STATE, bytes, n,
+                alert_state_erase(mon->alert_state, mon->key[i], wall_clock_seconds());
+        else if (alert_state_put(mon->alert_state, mon->key[i], ALERT_RECORD_SERVICE_STATE, bytes, n,
                                  wall_clock_seconds()) == -ENOSPC)
                 log_warning(
                         "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
@@ -48,32 +48,32 @@ static void publish_service_state(struct monitoring *w, size_t i)
 
 /* Publishes how many services of a watch that runs on this node are in each state. The record consists of the
  * node's name (text), and the counts for up, down and unknown (u16 each). */
-static void publish_watch_summary(struct monitoring *w, int watch)
+static void publish_watch_summary(struct monitoring *mon, int watch)
 {
-        const struct config_watch *c = &w->core->config->watch[watch];
+        const struct config_watch *c = &mon->core->config->watch[watch];
         uint16_t count[3] = {0};
         uint8_t bytes[NAME_SIZE + 8];
         struct writer out;
 
-        for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                if (watches_get_target(w->watches, i)->watch == watch)
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++)
+                if (watches_get_target(mon->watches, i)->watch == watch)
                         /* The modulo maps WATCH_TARGET_UNCHECKABLE (cannot be checked) to
                          * WATCH_TARGET_UNKNOWN. */
-                        count[watches_get_target(w->watches, i)->state % WATCH_TARGET_UNCHECKABLE]++;
+                        count[watches_get_target(mon->watches, i)->state % WATCH_TARGET_UNCHECKABLE]++;
         writer_init(&out, bytes, sizeof(bytes));
-        writer_put_text(&out, w->core->config->node[w->core->self].name);
+        writer_put_text(&out, mon->core->config->node[mon->core->self].name);
         writer_put_u16(&out, count[WATCH_TARGET_UP]);
         writer_put_u16(&out, count[WATCH_TARGET_DOWN]);
         writer_put_u16(&out, count[WATCH_TARGET_UNKNOWN]);
-        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
+        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
                         ALERT_RECORD_WATCH_SUMMARY, bytes, (size_t)(out.at - bytes), wall_clock_seconds());
 }
 
-bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary)
+bool monitoring_get_watch_summary(const struct monitoring *mon, int watch, struct watch_summary *ret_summary)
 {
         const struct alert_record *r =
-                alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY,
-                                                                w->core->config->watch[watch].name));
+                alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY,
+                                                                  mon->core->config->watch[watch].name));
         struct reader in;
 
         if (!r)
@@ -86,24 +86,24 @@ bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct 
         return !in.failed;
 }
 
-void monitoring_publish_changed_services(struct monitoring *w)
+void monitoring_publish_changed_services(struct monitoring *mon)
 {
-        uint32_t before = alert_state_sequence(w->alert_state);
+        uint32_t before = alert_state_sequence(mon->alert_state);
         bool any[WATCHES_MAX] = {false};
 
-        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
-                int watch = watches_get_target(w->watches, i)->watch;
-                if (!watches_is_run_locally(w->watches, watch) ||
-                    !watches_test_and_clear_changed(w->watches, i))
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++) {
+                int watch = watches_get_target(mon->watches, i)->watch;
+                if (!watches_is_run_locally(mon->watches, watch) ||
+                    !watches_test_and_clear_changed(mon->watches, i))
                         continue;
-                publish_service_state(w, i);
+                publish_service_state(mon, i);
                 any[watch] = true;
         }
-        for (int i = 0; i < (int)w->core->config->watch_count; i++)
+        for (int i = 0; i < (int)mon->core->config->watch_count; i++)
                 if (any[i])
-                        publish_watch_summary(w, i);
-        if (alert_state_sequence(w->alert_state) != before)
-                monitoring_schedule_save(w);
+                        publish_watch_summary(mon, i);
+        if (alert_state_sequence(mon->alert_state) != before)
+                monitoring_schedule_save(mon);
 }
 
 static uint64_t suppression_key(enum watch_suppression_type kind, const char *about)
@@ -114,74 +114,76 @@ static uint64_t suppression_key(enum watch_suppression_type kind, const char *ab
         return alert_state_key(ALERT_RECORD_SUPPRESSION, name);
 }
 
-int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark)
+int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppression *mark)
 {
         struct watch_time time = monitoring_now();
         uint8_t bytes[WATCH_RECORD_MAX];
-        int error = watches_add_suppression(w->watches, mark);
+        int error = watches_add_suppression(mon->watches, mark);
 
         if (!error)
-                error = alert_state_put(w->alert_state, suppression_key(mark->type, mark->about),
+                error = alert_state_put(mon->alert_state, suppression_key(mark->type, mark->about),
                                         ALERT_RECORD_SUPPRESSION, bytes,
                                         watch_encode_suppression(mark, &time, bytes), wall_clock_seconds());
-        monitoring_schedule_save(w);
-        monitoring_schedule_notifications(w);
+        monitoring_schedule_save(mon);
+        monitoring_schedule_notifications(mon);
         return error == -EALREADY ? 0 : error;
 }
 
-void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about)
+void monitoring_remove_suppression(struct monitoring *mon, enum watch_suppression_type kind,
+                                   const char *about)
 {
-        alert_state_erase(w->alert_state, suppression_key(kind, about), wall_clock_seconds());
-        watches_remove_suppression(w->watches, kind, about);
-        monitoring_schedule_save(w);
-        monitoring_schedule_notifications(w);
+        alert_state_erase(mon->alert_state, suppression_key(kind, about), wall_clock_seconds());
+        watches_remove_suppression(mon->watches, kind, about);
+        monitoring_schedule_save(mon);
+        monitoring_schedule_notifications(mon);
 }
 
 /* Applies a record that adds or removes an alert suppression (an acknowledgment, a silence or a disabled
  * check). `ago` is the time since the record was written. */
-static void apply_suppression_record(struct monitoring *w, const struct alert_record *r, span ago)
+static void apply_suppression_record(struct monitoring *mon, const struct alert_record *r, span ago)
 {
         struct watch_time time = monitoring_now();
         struct watch_suppression m;
 
         if (!r->erased) {
                 if (watch_decode_suppression(r->bytes, r->size, ago, &time, &m) == 0)
-                        watches_add_suppression(w->watches, &m);
+                        watches_add_suppression(mon->watches, &m);
                 return;
         }
-        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
-                m = *watches_get_suppression(w->watches, i);
+        for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
+                m = *watches_get_suppression(mon->watches, i);
                 if (suppression_key(m.type, m.about) == r->key) {
-                        watches_remove_suppression(w->watches, m.type, m.about);
+                        watches_remove_suppression(mon->watches, m.type, m.about);
                         return;
                 }
         }
 }
 
-static void apply_service_record(struct monitoring *w, const struct alert_record *r)
+static void apply_service_record(struct monitoring *mon, const struct alert_record *r)
 {
         struct watch_time time = monitoring_now();
-        int i = r->erased ? find_service_by_key(w, r->key)
-                          : watch_apply_target_record(w->watches, r->bytes, r->size, &time);
+        int i = r->erased ? find_service_by_key(mon, r->key)
+                          : watch_apply_target_record(mon->watches, r->bytes, r->size, &time);
 
         if (i >= 0 && r->erased)
-                watch_reset_target_to_up(w->watches, (size_t)i, &time);
+                watch_reset_target_to_up(mon->watches, (size_t)i, &time);
         if (i == -EBUSY)
-                i = find_service_by_key(w, r->key);
+                i = find_service_by_key(mon, r->key);
         /* If this node checks the service itself, the record comes from another node that also believed it
          * was responsible for the checks. This node's results are newer, so publish them again to replace
          * that record. */
-        if (i >= 0 && watches_is_run_locally(w->watches, watches_get_target(w->watches, (size_t)i)->watch))
-                watches_mark_changed(w->watches, (size_t)i);
+        if (i >= 0 &&
+            watches_is_run_locally(mon->watches, watches_get_target(mon->watches, (size_t)i)->watch))
+                watches_mark_changed(mon->watches, (size_t)i);
 }
 
 static void on_alert_state_record(void *user, const struct alert_record *r)
 {
-        struct monitoring *w = user;
+        struct monitoring *mon = user;
 
         switch ((enum alert_record_type)r->type) {
-        case ALERT_RECORD_SERVICE_STATE: apply_service_record(w, r); break;
-        case ALERT_RECORD_SUPPRESSION: apply_suppression_record(w, r, SPAN_ZERO); break;
+        case ALERT_RECORD_SERVICE_STATE: apply_service_record(mon, r); break;
+        case ALERT_RECORD_SUPPRESSION: apply_suppression_record(mon, r, SPAN_ZERO); break;
         case ALERT_RECORD_WATCH_SUMMARY:
         case ALERT_RECORD_NOTIFICATION:
         case ALERT_RECORD_LAST_TRAP:
@@ -189,12 +191,12 @@ static void on_alert_state_record(void *user, const struct alert_record *r)
         case ALERT_RECORD_GROUP_PLACEMENT:
         case ALERT_RECORD_MAINTENANCE_REASON:
         case ALERT_RECORD_FAILOVER_TEST: break;
-        case ALERT_RECORD_DRAIN: core_apply_drains(w->core, r); return;
+        case ALERT_RECORD_DRAIN: core_apply_drains(mon->core, r); return;
         case ALERT_RECORD_PROBLEM:
         case ALERT_RECORD_CHECK_RESULT:
         case ALERT_RECORD_AGENT_SHARED_DATA: return; /* These records cause no notifications. */
         }
-        monitoring_schedule_notifications(w);
+        monitoring_schedule_notifications(mon);
 }
 
 size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
@@ -208,17 +210,17 @@ size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
 void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         struct core *core = user;
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
 
-        if (!w)
+        if (!mon)
                 return;
-        uint32_t before = alert_state_sequence(w->alert_state);
-        if (alert_state_merge_update(w->alert_state, node, bytes, n, on_alert_state_record, w) < 0)
+        uint32_t before = alert_state_sequence(mon->alert_state);
+        if (alert_state_merge_update(mon->alert_state, node, bytes, n, on_alert_state_record, mon) < 0)
                 log_debug(
                         "watch: received invalid alert state (check failures and acknowledgments) from node %s",
                         core->config->node[node].name);
-        if (alert_state_sequence(w->alert_state) != before)
-                monitoring_schedule_save(w);
+        if (alert_state_sequence(mon->alert_state) != before)
+                monitoring_schedule_save(mon);
 }
 
 /* Returns the time since the file was written, by the wall clock. */
@@ -230,23 +232,24 @@ static span get_file_age(const char *path)
         return span_max(span_us(us), SPAN_ZERO);
 }
 
-void monitoring_load_alert_state(struct monitoring *w, const char *path)
+void monitoring_load_alert_state(struct monitoring *mon, const char *path)
 {
         uint8_t *bytes = malloc(ALERT_STATE_FILE_MAX);
         ssize_t n = bytes ? file_read(path, bytes, ALERT_STATE_FILE_MAX) : -ENOMEM;
         const struct alert_record *r;
         span ago = get_file_age(path);
 
-        if (n >= 0 && alert_state_decode(w->alert_state, bytes, (size_t)n) < 0)
+        if (n >= 0 && alert_state_decode(mon->alert_state, bytes, (size_t)n) < 0)
                 log_error("%s is damaged; the recorded check failures and undelivered alerts are lost", path);
         else if (n < 0 && n != -ENOENT)
                 log_error("cannot read %s: %s", path, strerror((int)-n));
         free(bytes);
         for (uint64_t from = 0;
-             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_SERVICE_STATE, from));
+             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_SERVICE_STATE, from));
              from = r->key + 1)
-                apply_service_record(w, r);
-        for (uint64_t from = 0; (r = alert_state_next_record(w->alert_state, ALERT_RECORD_SUPPRESSION, from));
+                apply_service_record(mon, r);
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_SUPPRESSION, from));
              from = r->key + 1)
-                apply_suppression_record(w, r, ago);
+                apply_suppression_record(mon, r, ago);
 }

@@ -27,9 +27,9 @@ static bool is_more_severe(const struct watch_target *t, const struct watch_targ
                                        : instant_before(t->since, than->since);
 }
 
-static void fill_watch_status(const struct monitoring *w, int watch, struct view_watch *v)
+static void fill_watch_status(const struct monitoring *mon, int watch, struct view_watch *v)
 {
-        const struct config_watch *c = &w->core->config->watch[watch];
+        const struct config_watch *c = &mon->core->config->watch[watch];
         const struct watch_target *oldest = NULL;
         struct watch_time time = monitoring_now();
         struct watch_summary summary;
@@ -37,14 +37,14 @@ static void fill_watch_status(const struct monitoring *w, int watch, struct view
         int more = -1;
 
         text_copy(v->name, sizeof(v->name), c->name);
-        if (monitoring_get_watch_summary(w, watch, &summary)) {
+        if (monitoring_get_watch_summary(mon, watch, &summary)) {
                 text_copy(v->node, sizeof(v->node), summary.node);
                 v->up = summary.up;
                 v->down = summary.down;
                 v->unknown = summary.unknown;
         }
-        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
-                const struct watch_target *t = watches_get_target(w->watches, i);
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++) {
+                const struct watch_target *t = watches_get_target(mon->watches, i);
                 if (t->watch != watch || !watch_target_is_failing(t))
                         continue;
                 more++;
@@ -54,7 +54,7 @@ static void fill_watch_status(const struct monitoring *w, int watch, struct view
         if (!oldest)
                 return;
         const struct watch_suppression *m =
-                watches_find_suppression(w->watches, oldest, SUPPRESSION_ACKNOWLEDGED, time.now);
+                watches_find_suppression(mon->watches, oldest, SUPPRESSION_ACKNOWLEDGED, time.now);
         if (more > 0)
                 text_format(rest, sizeof(rest), "; %d more, see 'haven checks'", more);
         size_t n = text_format(v->text, sizeof(v->text) - strlen(rest), "%s@%s %s for %s%s%s: %s",
@@ -67,16 +67,16 @@ static void fill_watch_status(const struct monitoring *w, int watch, struct view
 
 void core_watch_view(const struct core *core, struct view *v)
 {
-        const struct monitoring *w = core->monitoring;
+        const struct monitoring *mon = core->monitoring;
         struct alert_queue_status queue;
         char age[SPAN_TEXT_SIZE];
 
-        if (!w)
+        if (!mon)
                 return;
         v->watch_count = (int)core->config->watch_count;
         for (int i = 0; i < v->watch_count; i++)
-                fill_watch_status(w, i, &v->watch[i]);
-        alert_queue_get_status(w->alert_queue, &queue);
+                fill_watch_status(mon, i, &v->watch[i]);
+        alert_queue_get_status(mon->alert_queue, &queue);
         v->alerts_waiting = (int)queue.waiting;
         int64_t old = queue.oldest_wall_us ? monitoring_now().wall_us - queue.oldest_wall_us : 0;
         if (old < 10000000 && queue.delivery_problem[0] == '\0' && queue.dropped == 0)
@@ -92,26 +92,26 @@ static void set_json_string(json_t *object, const char *key, const char *text)
 }
 
 /* Returns the reason why the service's alerts are suppressed, or "". */
-static const char *suppression_reason(const struct monitoring *w, const struct watch_target *t,
+static const char *suppression_reason(const struct monitoring *mon, const struct watch_target *t,
                                       const struct watch_time *time)
 {
         static const enum watch_suppression_type kinds[] = {SUPPRESSION_DISABLED, SUPPRESSION_SILENCED,
                                                             SUPPRESSION_ACKNOWLEDGED};
 
         for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-                if (watches_find_suppression(w->watches, t, kinds[i], time->now))
+                if (watches_find_suppression(mon->watches, t, kinds[i], time->now))
                         return suppression_names[kinds[i]];
         return t->dependency_failing ? "behind a failure" : t->flapping ? "flapping" : "";
 }
 
 /* Counts, for each `watch` section, the monitored services whose check cannot be run
  * (WATCH_TARGET_UNCHECKABLE). */
-static void count_uncheckable_services(const struct monitoring *w, int count[static WATCHES_MAX])
+static void count_uncheckable_services(const struct monitoring *mon, int count[static WATCHES_MAX])
 {
         memset(count, 0, WATCHES_MAX * sizeof(*count));
-        for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                count[watches_get_target(w->watches, i)->watch] +=
-                        watches_get_target(w->watches, i)->state == WATCH_TARGET_UNCHECKABLE;
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++)
+                count[watches_get_target(mon->watches, i)->watch] +=
+                        watches_get_target(mon->watches, i)->state == WATCH_TARGET_UNCHECKABLE;
 }
 
 /* Returns the service's state as far as this node knows it. `uncheckable` is the result of
@@ -120,14 +120,15 @@ static void count_uncheckable_services(const struct monitoring *w, int count[sta
  * If another node runs the watch, this node knows only which services are failing or cannot be checked, and
  * the total number in each state. Any other service is either up or has no result yet. It is shown as up if
  * the services that cannot be checked account for the whole "unknown" count. */
-static enum watch_target_state infer_service_state(const struct monitoring *w, const struct watch_target *t,
+static enum watch_target_state infer_service_state(const struct monitoring *mon, const struct watch_target *t,
                                                    const int *uncheckable)
 {
         struct watch_summary summary;
 
-        if (watches_is_run_locally(w->watches, t->watch) || watch_target_is_failing(t))
+        if (watches_is_run_locally(mon->watches, t->watch) || watch_target_is_failing(t))
                 return t->state;
-        return monitoring_get_watch_summary(w, t->watch, &summary) && summary.unknown <= uncheckable[t->watch]
+        return monitoring_get_watch_summary(mon, t->watch, &summary) &&
+                               summary.unknown <= uncheckable[t->watch]
                        ? WATCH_TARGET_UP
                        : WATCH_TARGET_UNKNOWN;
 }
@@ -135,36 +136,36 @@ static enum watch_target_state infer_service_state(const struct monitoring *w, c
 /* Returns whether this node has the latest check message and the time of the last state change of a monitored
  * service. It does if it runs the checks itself. Otherwise it does only while the service is failing, because
  * only failures are replicated in detail. */
-static bool has_current_details(const struct monitoring *w, const struct watch_target *t)
+static bool has_current_details(const struct monitoring *mon, const struct watch_target *t)
 {
-        return watches_is_run_locally(w->watches, t->watch) || watch_target_is_failing(t);
+        return watches_is_run_locally(mon->watches, t->watch) || watch_target_is_failing(t);
 }
 
-static json_t *service_to_json(const struct monitoring *w, const struct watch_target *t,
+static json_t *service_to_json(const struct monitoring *mon, const struct watch_target *t,
                                const int *uncheckable, const struct watch_time *time)
 {
-        const struct config_watch *c = &w->core->config->watch[t->watch];
-        bool knows_age = has_current_details(w, t) && t->since.us != 0;
+        const struct config_watch *c = &mon->core->config->watch[t->watch];
+        bool knows_age = has_current_details(mon, t) && t->since.us != 0;
         json_t *one = json_object();
 
         set_json_string(one, "watch", c->name);
         set_json_string(one, "service", c->service[t->service].name);
         set_json_string(one, "host", c->host[t->host]);
-        set_json_string(one, "state", state_names[infer_service_state(w, t, uncheckable)]);
+        set_json_string(one, "state", state_names[infer_service_state(mon, t, uncheckable)]);
         json_object_set_new(one, "age_us",
                             json_integer(knows_age ? span_between(t->since, time->now).us : -1));
         json_object_set_new(one, "failures", json_integer(watch_target_failure_streak(t)));
-        set_json_string(one, "text", has_current_details(w, t) ? t->text : "");
-        set_json_string(one, "quiet", suppression_reason(w, t, time));
+        set_json_string(one, "text", has_current_details(mon, t) ? t->text : "");
+        set_json_string(one, "quiet", suppression_reason(mon, t, time));
         return one;
 }
 
-static json_t *suppressions_to_json(const struct monitoring *w, const struct watch_time *time)
+static json_t *suppressions_to_json(const struct monitoring *mon, const struct watch_time *time)
 {
         json_t *marks = json_array();
 
-        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
-                const struct watch_suppression *m = watches_get_suppression(w->watches, i);
+        for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
+                const struct watch_suppression *m = watches_get_suppression(mon->watches, i);
                 json_t *one = json_object();
                 set_json_string(one, "kind", suppression_names[m->type]);
                 set_json_string(one, "about", m->about);
@@ -183,45 +184,45 @@ static json_t *suppressions_to_json(const struct monitoring *w, const struct wat
 json_t *core_watch_to_json(void *user)
 {
         struct core *core = user;
-        const struct monitoring *w = core->monitoring;
+        const struct monitoring *mon = core->monitoring;
         struct watch_time time = monitoring_now();
         json_t *report = json_object(), *watched = json_array(), *alerts = json_object();
         struct alert_queue_status queue;
         int uncheckable[WATCHES_MAX];
 
         json_object_set_new(report, "own", core_health_to_json(core));
-        if (!w)
+        if (!mon)
                 return report;
-        count_uncheckable_services(w, uncheckable);
-        for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                json_array_append_new(
-                        watched, service_to_json(w, watches_get_target(w->watches, i), uncheckable, &time));
-        alert_queue_get_status(w->alert_queue, &queue);
+        count_uncheckable_services(mon, uncheckable);
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++)
+                json_array_append_new(watched, service_to_json(mon, watches_get_target(mon->watches, i),
+                                                               uncheckable, &time));
+        alert_queue_get_status(mon->alert_queue, &queue);
         json_object_set_new(alerts, "waiting", json_integer((json_int_t)queue.waiting));
         json_object_set_new(alerts, "dropped", json_integer((json_int_t)queue.dropped));
         set_json_string(alerts, "text", queue.delivery_problem);
-        json_object_set_new(report, "others", monitoring_remote_checks_json(w));
+        json_object_set_new(report, "others", monitoring_remote_checks_json(mon));
         json_object_set_new(report, "watched", watched);
-        json_object_set_new(report, "marks", suppressions_to_json(w, &time));
+        json_object_set_new(report, "marks", suppressions_to_json(mon, &time));
         json_object_set_new(report, "alerts", alerts);
         return report;
 }
 
 /* --- Commands --- */
 
-static void remove_suppressions(struct monitoring *w, const char *about, const char *who,
+static void remove_suppressions(struct monitoring *mon, const char *about, const char *who,
                                 struct api_reply *reply)
 {
         char text[320];
         int taken = 0;
 
-        for (size_t i = watches_suppression_count(w->watches); i-- > 0;) {
-                struct watch_suppression m = *watches_get_suppression(w->watches, i);
+        for (size_t i = watches_suppression_count(mon->watches); i-- > 0;) {
+                struct watch_suppression m = *watches_get_suppression(mon->watches, i);
                 if (strcmp(m.about, about) != 0)
                         continue;
-                monitoring_remove_suppression(w, m.type, m.about);
+                monitoring_remove_suppression(mon, m.type, m.about);
                 text_format(text, sizeof(text), "no longer %s, by %s", suppression_names[m.type], who);
-                core_log_event(w->core, "order", CODE_ALERTS_RESUMED, about, 0, text);
+                core_log_event(mon->core, "order", CODE_ALERTS_RESUMED, about, 0, text);
                 taken++;
         }
         text_format(
@@ -231,10 +232,10 @@ static void remove_suppressions(struct monitoring *w, const char *about, const c
         api_reply_send(reply, taken ? 0 : -ENOENT, taken ? "alerts are enabled again" : text);
 }
 
-static bool has_suppression(const struct monitoring *w, const struct watch_suppression *mark)
+static bool has_suppression(const struct monitoring *mon, const struct watch_suppression *mark)
 {
-        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
-                const struct watch_suppression *m = watches_get_suppression(w->watches, i);
+        for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
+                const struct watch_suppression *m = watches_get_suppression(mon->watches, i);
                 if (m->type == mark->type && strcmp(m->about, mark->about) == 0 &&
                     strcmp(m->text, mark->text) == 0)
                         return true;
@@ -244,55 +245,56 @@ static bool has_suppression(const struct monitoring *w, const struct watch_suppr
 
 /* Returns whether every current failure is acknowledged. An acknowledgment does not cover failures that begin
  * after it. */
-static bool are_all_failures_acknowledged(const struct monitoring *w, instant now)
+static bool are_all_failures_acknowledged(const struct monitoring *mon, instant now)
 {
-        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
-                const struct watch_target *t = watches_get_target(w->watches, i);
+        for (size_t i = 0; i < watches_target_count(mon->watches); i++) {
+                const struct watch_target *t = watches_get_target(mon->watches, i);
                 if (watch_target_is_failing(t) &&
-                    !watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, now))
+                    !watches_find_suppression(mon->watches, t, SUPPRESSION_ACKNOWLEDGED, now))
                         return false;
         }
         return true;
 }
 
-void core_handle_monitoring_command(struct core *core, const struct request *c, struct api_reply *reply)
+void core_handle_monitoring_command(struct core *core, const struct request *request, struct api_reply *reply)
 {
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
         struct watch_time time = monitoring_now();
         struct watch_suppression m = {.since_wall_us = time.wall_us, .until = INSTANT_NEVER};
         char text[320];
 
-        m.type = c->type == REQUEST_ACK       ? SUPPRESSION_ACKNOWLEDGED
-                 : c->type == REQUEST_SILENCE ? SUPPRESSION_SILENCED
-                                              : SUPPRESSION_DISABLED;
-        text_copy(m.about, sizeof(m.about), c->about);
-        text_copy(m.who, sizeof(m.who), c->who[0] ? c->who : "somebody");
-        text_copy(m.text, sizeof(m.text), c->text);
-        if (c->type == REQUEST_SILENCE)
-                m.until = instant_add(time.now, c->duration);
-        if (c->type == REQUEST_ENABLE) {
-                remove_suppressions(w, c->about, m.who, reply);
+        m.type = request->type == REQUEST_ACK       ? SUPPRESSION_ACKNOWLEDGED
+                 : request->type == REQUEST_SILENCE ? SUPPRESSION_SILENCED
+                                                    : SUPPRESSION_DISABLED;
+        text_copy(m.about, sizeof(m.about), request->about);
+        text_copy(m.who, sizeof(m.who), request->who[0] ? request->who : "somebody");
+        text_copy(m.text, sizeof(m.text), request->text);
+        if (request->type == REQUEST_SILENCE)
+                m.until = instant_add(time.now, request->duration);
+        if (request->type == REQUEST_ENABLE) {
+                remove_suppressions(mon, request->about, m.who, reply);
                 return;
         }
-        if (!watches_has_matching_target(w->watches, c->about)) {
+        if (!watches_has_matching_target(mon->watches, request->about)) {
                 text_format(text, sizeof(text),
-                            "there is no monitored object '%s'; 'haven checks' lists them all", c->about);
+                            "there is no monitored object '%s'; 'haven checks' lists them all",
+                            request->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        if (c->type == REQUEST_ACK && !watches_suppression_covers_failure(w->watches, &m)) {
-                text_format(text, sizeof(text), "%s has no failure to acknowledge", c->about);
+        if (request->type == REQUEST_ACK && !watches_suppression_covers_failure(mon->watches, &m)) {
+                text_format(text, sizeof(text), "%s has no failure to acknowledge", request->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        if (has_suppression(w, &m) &&
-            (c->type == REQUEST_DISABLE ||
-             (c->type == REQUEST_ACK && are_all_failures_acknowledged(w, time.now))))
+        if (has_suppression(mon, &m) &&
+            (request->type == REQUEST_DISABLE ||
+             (request->type == REQUEST_ACK && are_all_failures_acknowledged(mon, time.now))))
                 api_reply_mark_unchanged(reply);
-        int error = monitoring_add_suppression(w, &m);
+        int error = monitoring_add_suppression(mon, &m);
         text_format(text, sizeof(text), "%s by %s%s%s", suppression_names[m.type], m.who,
                     m.text[0] ? ": " : "", m.text);
         if (!error)
-                core_log_event(core, "order", CODE_ALERTS_SUPPRESSED, c->about, 0, text);
+                core_log_event(core, "order", CODE_ALERTS_SUPPRESSED, request->about, 0, text);
         api_reply_send(reply, error, error ? strerror(-error) : suppression_names[m.type]);
 }

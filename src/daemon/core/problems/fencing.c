@@ -54,8 +54,8 @@ static void check_fence_devices(struct core *core, const struct problem_sink *to
 static void check_watchdog(const struct core *core, struct problem_sink to)
 {
         const struct config_watchdog *w = &core->config->watchdog;
-        struct shared_state *l = core->inherited.shared;
-        int32_t state = atomic_load(&l->watchdog_state);
+        struct shared_state *shared = core->inherited.shared;
+        int32_t state = atomic_load(&shared->watchdog_state);
         char object[PROBLEM_OBJECT_SIZE];
 
         if (!w->present || state == WATCHDOG_STATE_ARMED)
@@ -66,7 +66,7 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
                 problem_raise(
                         &to, &problem_watchdog_unreliable,
                         "the driver (%s) disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset",
-                        l->watchdog_identity);
+                        shared->watchdog_identity);
                 return;
         }
         struct problem *p = problem_raise(

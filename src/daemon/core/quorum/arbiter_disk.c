@@ -89,7 +89,7 @@ bool core_is_node_index_final(const struct core *core)
 int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
 {
         const struct config *config = core->config;
-        const struct shared_state *l = core->inherited.shared;
+        const struct shared_state *shared = core->inherited.shared;
         char program[PATH_SIZE], lock[PATH_SIZE];
         struct disk_setup setup = {.loop = core->loop,
                                    .program = program,
@@ -98,7 +98,7 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
                                    .cluster = config->cluster,
                                    .self = (uint8_t)core->self,
                                    .node_count = (uint8_t)config->node_count,
-                                   .writer = {.boot = l->boot, .core = l->core},
+                                   .writer = {.boot = shared->boot, .core = shared->core},
                                    .interval = config->heartbeat,
                                    .on_reply = on_arbiter_reply,
                                    .on_packet = on_disk_message,
@@ -119,7 +119,7 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
         return error;
 }
 
-void core_arbiter_disk_request(struct core *core, const struct arbiter_request *q)
+void core_arbiter_disk_request(struct core *core, const struct arbiter_request *request)
 {
         if (!core->disk)
                 return;
@@ -134,7 +134,7 @@ void core_arbiter_disk_request(struct core *core, const struct arbiter_request *
         }
         /* A reload may have changed the heartbeat interval. */
         disk_arbiter_set_read_interval(core->disk, core->config->heartbeat);
-        disk_arbiter_submit_request(core->disk, q);
+        disk_arbiter_submit_request(core->disk, request);
 }
 
 void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosis *ret)

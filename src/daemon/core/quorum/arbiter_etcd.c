@@ -69,21 +69,21 @@ struct etcd_arbiter {
 
 static void on_helper_exit(void *user, int status)
 {
-        struct etcd_arbiter *w = user;
+        struct etcd_arbiter *etcd = user;
         char how[CHILD_STATUS_TEXT_SIZE];
 
         log_warning("arbiter etcd: the helper process haven-etcd exited: %s",
                     child_status_format(status, how));
-        w->fault = ARBITER_FAULT_UNREACHABLE;
-        text_format(w->fault_text, sizeof(w->fault_text),
+        etcd->fault = ARBITER_FAULT_UNREACHABLE;
+        text_format(etcd->fault_text, sizeof(etcd->fault_text),
                     "the helper process haven-etcd exited (%s); see the log of havend", how);
-        w->busy = false;
-        supervised_restart_later(&w->helper);
+        etcd->busy = false;
+        supervised_restart_later(&etcd->helper);
 }
 
-static int start_helper(struct etcd_arbiter *w)
+static int start_helper(struct etcd_arbiter *etcd)
 {
-        const struct config_arbiter *a = &w->core->config->arbiter;
+        const struct config_arbiter *a = &etcd->core->config->arbiter;
         size_t endpoints = 0, n = 0;
         char *environment[] = {NULL};
 
@@ -92,14 +92,14 @@ static int start_helper(struct etcd_arbiter *w)
         char **argv = calloc(endpoints + 6, sizeof(*argv));
         if (!argv)
                 return -ENOMEM;
-        argv[n++] = w->program;
-        argv[n++] = w->key;
+        argv[n++] = etcd->program;
+        argv[n++] = etcd->key;
         argv[n++] = (char *)a->ca;
         argv[n++] = (char *)a->cert;
         argv[n++] = (char *)a->cert_key;
         memcpy(argv + n, a->endpoint, endpoints * sizeof(*argv));
         struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
-        int error = supervised_start(&w->helper, &setup);
+        int error = supervised_start(&etcd->helper, &setup);
         free(argv);
         return error;
 }
@@ -107,196 +107,200 @@ static int start_helper(struct etcd_arbiter *w)
 /* --- Sending requests --- */
 
 /* Logs an error, unless the same message has been logged since the last successful reply. */
-static void log_error_once(struct etcd_arbiter *w, const char *why)
+static void log_error_once(struct etcd_arbiter *etcd, const char *why)
 {
         uint32_t id = text_hash(why);
 
-        for (size_t i = 0; i < ARRAY_SIZE(w->logged_errors); i++)
-                if (w->logged_errors[i] == id)
+        for (size_t i = 0; i < ARRAY_SIZE(etcd->logged_errors); i++)
+                if (etcd->logged_errors[i] == id)
                         return;
         log_warning("arbiter etcd: %s", why);
-        w->logged_errors[w->next_logged++ % ARRAY_SIZE(w->logged_errors)] = id;
+        etcd->logged_errors[etcd->next_logged++ % ARRAY_SIZE(etcd->logged_errors)] = id;
 }
 
-static void report_unavailable(struct etcd_arbiter *w, enum arbiter_fault fault, const char *why)
+static void report_unavailable(struct etcd_arbiter *etcd, enum arbiter_fault fault, const char *why)
 {
-        w->fault = fault;
-        text_copy(w->fault_text, sizeof(w->fault_text), why);
-        log_error_once(w, why);
-        core_arbiter_set_status(w->core, "unavailable: %.180s", why);
-        core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER, .text = why});
+        etcd->fault = fault;
+        text_copy(etcd->fault_text, sizeof(etcd->fault_text), why);
+        log_error_once(etcd, why);
+        core_arbiter_set_status(etcd->core, "unavailable: %.180s", why);
+        core_dispatch_event(etcd->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER, .text = why});
 }
 
-static void send_request(struct etcd_arbiter *w, enum etcd_op op)
+static void send_request(struct etcd_arbiter *etcd, enum etcd_op op)
 {
-        w->request.id++;
-        w->request.op = op;
-        w->request.timeout_ms = (uint32_t)(w->current.q.dead.us / 1000);
-        w->busy = supervised_send(&w->helper, &w->request, sizeof(w->request)) == 0;
-        w->sent = instant_now();
+        etcd->request.id++;
+        etcd->request.op = op;
+        etcd->request.timeout_ms = (uint32_t)(etcd->current.q.dead.us / 1000);
+        etcd->busy = supervised_send(&etcd->helper, &etcd->request, sizeof(etcd->request)) == 0;
+        etcd->sent = instant_now();
 }
 
-static void start_next_request(struct etcd_arbiter *w)
+static void start_next_request(struct etcd_arbiter *etcd)
 {
-        w->current = w->next;
-        w->current.q.document = w->current.document;
-        w->has_next = false;
-        w->tries = 0;
-        if (!w->helper.running && !supervised_may_start(&w->helper))
+        etcd->current = etcd->next;
+        etcd->current.q.document = etcd->current.document;
+        etcd->has_next = false;
+        etcd->tries = 0;
+        if (!etcd->helper.running && !supervised_may_start(&etcd->helper))
                 return;
-        int error = w->helper.running ? 0 : start_helper(w);
+        int error = etcd->helper.running ? 0 : start_helper(etcd);
         if (error) {
-                supervised_restart_later(&w->helper);
-                report_unavailable(w, ARBITER_FAULT_UNREACHABLE, strerror(-error));
+                supervised_restart_later(&etcd->helper);
+                report_unavailable(etcd, ARBITER_FAULT_UNREACHABLE, strerror(-error));
                 return;
         }
-        send_request(w, w->current.q.type == ARBITER_PROBE ? ETCD_PROBE : ETCD_READ);
+        send_request(etcd, etcd->current.q.type == ARBITER_PROBE ? ETCD_PROBE : ETCD_READ);
 }
 
 void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *q)
 {
-        struct etcd_arbiter *w = core->etcd;
-        struct etcd_vote_request *next = &w->next;
-        const struct shared_state *l = core->inherited.shared;
+        struct etcd_arbiter *etcd = core->etcd;
+        struct etcd_vote_request *next = &etcd->next;
+        const struct shared_state *shared = core->inherited.shared;
 
         next->requested_at = instant_now();
-        next->q = witness_from_arbiter_request(q, core->config->node[core->self].name,
-                                               (struct incarnation){.boot = l->boot, .core = l->core},
-                                               next->document);
-        w->has_next = true;
-        if (w->busy && span_between(w->sent, next->requested_at).us > 2 * q->dead.us)
-                report_unavailable(w, ARBITER_FAULT_UNREACHABLE,
+        next->q = witness_from_arbiter_request(
+                q, core->config->node[core->self].name,
+                (struct incarnation){.boot = shared->boot, .core = shared->core}, next->document);
+        etcd->has_next = true;
+        if (etcd->busy && span_between(etcd->sent, next->requested_at).us > 2 * q->dead.us)
+                report_unavailable(etcd, ARBITER_FAULT_UNREACHABLE,
                                    "the helper process haven-etcd does not respond");
-        if (!w->busy)
-                start_next_request(w);
+        if (!etcd->busy)
+                start_next_request(etcd);
 }
 
 /* --- Handling replies --- */
 
-static void post_reply_event(struct etcd_arbiter *w)
+static void post_reply_event(struct etcd_arbiter *etcd)
 {
         static struct document document; /* Static because it is large; only the event loop uses it. */
-        struct arbiter_reply reply = witness_to_arbiter_reply(&w->answer, &document);
+        struct arbiter_reply reply = witness_to_arbiter_reply(&etcd->answer, &document);
 
-        core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
-                                                             .requested_at = w->current.requested_at,
-                                                             .arbiter = &reply,
-                                                             .text = w->reply.text});
+        core_dispatch_event(etcd->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
+                                                                .requested_at = etcd->current.requested_at,
+                                                                .arbiter = &reply,
+                                                                .text = etcd->reply.text});
 }
 
-static void deliver_arbiter_reply(struct etcd_arbiter *w)
+static void deliver_arbiter_reply(struct etcd_arbiter *etcd)
 {
-        const struct witness_reply *a = &w->answer;
+        const struct witness_reply *reply = &etcd->answer;
         char took[SPAN_TEXT_SIZE];
 
-        w->fault = ARBITER_FAULT_NONE;
-        memset(w->logged_errors, 0, sizeof(w->logged_errors));
+        etcd->fault = ARBITER_FAULT_NONE;
+        memset(etcd->logged_errors, 0, sizeof(etcd->logged_errors));
         core_arbiter_set_status(
-                w->core, "%.48s responds in %s%s", w->reply.text,
-                duration_format(span_between(w->current.requested_at, instant_now()), took),
-                core_arbiter_vote_text(a->type, a->granted, a->state_lost, a->state_outdated));
-        post_reply_event(w);
+                etcd->core, "%.48s responds in %s%s", etcd->reply.text,
+                duration_format(span_between(etcd->current.requested_at, instant_now()), took),
+                core_arbiter_vote_text(reply->type, reply->granted, reply->state_lost,
+                                       reply->state_outdated));
+        post_reply_event(etcd);
 }
 
 /* Tells the state machine that the lease was renewed, although etcd refused to store the renewal. An etcd
  * that is out of space must not cost the surviving node its lease, so the preceding read of the key is
  * accepted as the renewal. */
-static void renew_lease_despite_write_error(struct etcd_arbiter *w)
+static void renew_lease_despite_write_error(struct etcd_arbiter *etcd)
 {
-        log_error_once(w, w->reply.text);
-        core_arbiter_set_status(w->core,
+        log_error_once(etcd, etcd->reply.text);
+        core_arbiter_set_status(etcd->core,
                                 "granted its vote, but does not accept writes: %.100s; see 'haven health'",
-                                w->reply.text);
-        post_reply_event(w);
+                                etcd->reply.text);
+        post_reply_event(etcd);
 }
 
-static void decide_vote_from_etcd_value(struct etcd_arbiter *w)
+static void decide_vote_from_etcd_value(struct etcd_arbiter *etcd)
 {
         size_t n;
 
-        enum cas_action action = cas_arbiter_grant_or_deny(&w->cas, instant_now(), w->current.requested_at,
-                                                           &w->current.q, &w->answer, w->request.bytes, &n);
+        enum cas_action action =
+                cas_arbiter_grant_or_deny(&etcd->cas, instant_now(), etcd->current.requested_at,
+                                          &etcd->current.q, &etcd->answer, etcd->request.bytes, &n);
         if (action == CAS_ACTION_REPLY) {
-                deliver_arbiter_reply(w);
+                deliver_arbiter_reply(etcd);
                 return;
         }
-        if (w->tries++ == CAS_ATTEMPTS_MAX)
+        if (etcd->tries++ == CAS_ATTEMPTS_MAX)
                 /* Other nodes keep changing the etcd key, so give up without an answer. The cluster state
                  * machine repeats the request within one heartbeat interval. */
                 return;
-        w->request.n = (uint32_t)n;
-        w->request.revision = w->cas.revision;
-        send_request(w, action == CAS_ACTION_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
+        etcd->request.n = (uint32_t)n;
+        etcd->request.revision = etcd->cas.revision;
+        send_request(etcd, action == CAS_ACTION_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
 }
 
 /* Records the result of a write to etcd, and schedules the next periodic test of whether etcd accepts writes.
  * `error` is "" after a success. */
-static void record_write_result(struct etcd_arbiter *w, const char *error)
+static void record_write_result(struct etcd_arbiter *etcd, const char *error)
 {
-        text_copy(w->write_error, sizeof(w->write_error), error);
-        w->write_test_due = instant_add(instant_now(), error[0] ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
+        text_copy(etcd->write_error, sizeof(etcd->write_error), error);
+        etcd->write_test_due = instant_add(instant_now(), error[0] ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
 }
 
 /* If a write test is due, sends a transaction that tests whether etcd accepts writes. The test is sent only
  * after a successful routine read (ETCD_PROBE), so that it never delays a request while this node needs the
  * arbiter's vote. */
-static void test_write_if_due(struct etcd_arbiter *w)
+static void test_write_if_due(struct etcd_arbiter *etcd)
 {
-        if (w->request.op == ETCD_PROBE && w->fault == ARBITER_FAULT_NONE &&
-            instant_reached(instant_now(), w->write_test_due))
-                send_request(w, ETCD_TEST_WRITE);
+        if (etcd->request.op == ETCD_PROBE && etcd->fault == ARBITER_FAULT_NONE &&
+            instant_reached(instant_now(), etcd->write_test_due))
+                send_request(etcd, ETCD_TEST_WRITE);
 }
 
-static void handle_failed_etcd_request(struct etcd_arbiter *w)
+static void handle_failed_etcd_request(struct etcd_arbiter *etcd)
 {
-        bool wrote = w->request.op == ETCD_SWAP || w->request.op == ETCD_SWAP_QUIET;
+        bool wrote = etcd->request.op == ETCD_SWAP || etcd->request.op == ETCD_SWAP_QUIET;
 
         if (wrote)
-                record_write_result(w, w->reply.text);
-        if (wrote && cas_arbiter_on_swap_failed(&w->cas, instant_now(), w->current.requested_at,
-                                                &w->current.q, &w->answer))
-                renew_lease_despite_write_error(w);
+                record_write_result(etcd, etcd->reply.text);
+        if (wrote && cas_arbiter_on_swap_failed(&etcd->cas, instant_now(), etcd->current.requested_at,
+                                                &etcd->current.q, &etcd->answer))
+                renew_lease_despite_write_error(etcd);
         else
-                report_unavailable(
-                        w, wrote || w->reply.full ? ARBITER_FAULT_UNWRITABLE : ARBITER_FAULT_UNREACHABLE,
-                        w->reply.text);
+                report_unavailable(etcd,
+                                   wrote || etcd->reply.full ? ARBITER_FAULT_UNWRITABLE
+                                                             : ARBITER_FAULT_UNREACHABLE,
+                                   etcd->reply.text);
 }
 
-static void handle_reply(struct etcd_arbiter *w)
+static void handle_reply(struct etcd_arbiter *etcd)
 {
-        const struct etcd_reply *r = &w->reply;
+        const struct etcd_reply *r = &etcd->reply;
 
-        w->busy = false;
-        if (w->request.op == ETCD_TEST_WRITE) {
-                record_write_result(w, r->result == ETCD_FAILED ? r->text : "");
+        etcd->busy = false;
+        if (etcd->request.op == ETCD_TEST_WRITE) {
+                record_write_result(etcd, r->result == ETCD_FAILED ? r->text : "");
         } else if (r->result == ETCD_FAILED) {
-                handle_failed_etcd_request(w);
+                handle_failed_etcd_request(etcd);
         } else if (r->result == ETCD_SWAPPED) {
-                record_write_result(w, "");
-                cas_arbiter_on_swapped(&w->cas, instant_now(), r->revision);
-                deliver_arbiter_reply(w);
-        } else if (cas_arbiter_on_read(&w->cas, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
-                decide_vote_from_etcd_value(w);
+                record_write_result(etcd, "");
+                cas_arbiter_on_swapped(&etcd->cas, instant_now(), r->revision);
+                deliver_arbiter_reply(etcd);
+        } else if (cas_arbiter_on_read(&etcd->cas, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
+                decide_vote_from_etcd_value(etcd);
         } else {
                 report_unavailable(
-                        w, ARBITER_FAULT_INVALID,
+                        etcd, ARBITER_FAULT_INVALID,
                         "the cluster's etcd key was not written by haven; delete it or change the setting 'key-prefix'");
         }
 }
 
 static void on_reply(void *user, int events)
 {
-        struct etcd_arbiter *w = user;
-        size_t n = supervised_receive(&w->helper, &w->reply, sizeof(w->reply), 0);
+        struct etcd_arbiter *etcd = user;
+        size_t n = supervised_receive(&etcd->helper, &etcd->reply, sizeof(etcd->reply), 0);
 
-        if (n != sizeof(w->reply) || w->reply.id != w->request.id || w->reply.n > sizeof(w->reply.bytes))
+        if (n != sizeof(etcd->reply) || etcd->reply.id != etcd->request.id ||
+            etcd->reply.n > sizeof(etcd->reply.bytes))
                 return;
-        w->reply.text[sizeof(w->reply.text) - 1] = '\0';
-        handle_reply(w);
-        if (!w->busy && w->has_next)
-                start_next_request(w);
-        else if (!w->busy)
-                test_write_if_due(w);
+        etcd->reply.text[sizeof(etcd->reply.text) - 1] = '\0';
+        handle_reply(etcd);
+        if (!etcd->busy && etcd->has_next)
+                start_next_request(etcd);
+        else if (!etcd->busy)
+                test_write_if_due(etcd);
 }
 
 void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret)
@@ -309,16 +313,16 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
                 [ARBITER_FAULT_UNWRITABLE] =
                         "check etcd's free space ('etcdctl alarm list'), its disk latency, and the write permission for the cluster's key",
         };
-        const struct etcd_arbiter *w = core->etcd;
+        const struct etcd_arbiter *etcd = core->etcd;
 
-        if (!responds && w->fault != ARBITER_FAULT_NONE) {
-                ret->fault = w->fault;
-                text_format(ret->cause, sizeof(ret->cause), "cannot use the etcd key %s: %s", w->key,
-                            w->fault_text);
-        } else if (w->write_error[0]) {
+        if (!responds && etcd->fault != ARBITER_FAULT_NONE) {
+                ret->fault = etcd->fault;
+                text_format(ret->cause, sizeof(ret->cause), "cannot use the etcd key %s: %s", etcd->key,
+                            etcd->fault_text);
+        } else if (etcd->write_error[0]) {
                 ret->fault = ARBITER_FAULT_UNWRITABLE;
-                text_format(ret->cause, sizeof(ret->cause), "cannot write the etcd key %s: %s", w->key,
-                            w->write_error);
+                text_format(ret->cause, sizeof(ret->cause), "cannot write the etcd key %s: %s", etcd->key,
+                            etcd->write_error);
         }
         ret->remedy = remedies[ret->fault];
 }
@@ -327,33 +331,34 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
 
 int core_arbiter_etcd_open(struct core *core)
 {
-        struct etcd_arbiter *w = calloc(1, sizeof(*w));
+        struct etcd_arbiter *etcd = calloc(1, sizeof(*etcd));
 
-        if (!w)
+        if (!etcd)
                 return -ENOMEM;
-        core->etcd = w;
-        w->core = core;
-        w->cas.quiet_after = RENEWAL_WRITES_BEFORE_READ_ONLY;
-        snprintf(w->key, sizeof(w->key), "%s%s", core->config->arbiter.key_prefix, core->config->cluster);
+        core->etcd = etcd;
+        etcd->core = core;
+        etcd->cas.quiet_after = RENEWAL_WRITES_BEFORE_READ_ONLY;
+        snprintf(etcd->key, sizeof(etcd->key), "%s%s", core->config->arbiter.key_prefix,
+                 core->config->cluster);
         const struct supervised_setup helper = {
                 .loop = core->loop,
                 .backoff = {.first = HELPER_RESTART_DELAY, .max = HELPER_RESTART_DELAY, .from_start = true},
                 .on_socket = on_reply,
                 .on_exit = on_helper_exit,
-                .user = w};
-        int error = supervised_init(&w->helper, &helper);
-        return error ? error : path_find_program("haven-etcd", w->program);
+                .user = etcd};
+        int error = supervised_init(&etcd->helper, &helper);
+        return error ? error : path_find_program("haven-etcd", etcd->program);
 }
 
 void core_arbiter_etcd_close(struct core *core)
 {
-        struct etcd_arbiter *w = core->etcd;
+        struct etcd_arbiter *etcd = core->etcd;
 
-        if (!w)
+        if (!etcd)
                 return;
-        supervised_stop(&w->helper, 0);
-        supervised_destroy(&w->helper);
-        w->busy = false;
+        supervised_stop(&etcd->helper, 0);
+        supervised_destroy(&etcd->helper);
+        etcd->busy = false;
 }
 
 /* The test is a single read (ETCD_PROBE), and writes nothing. haven-etcd nevertheless reports a failure if
@@ -363,21 +368,22 @@ bool core_arbiter_etcd_can_vote(struct core *core, char why[static ETCD_TEXT_SIZ
         /* Starting haven-etcd requires an event loop, although the loop is never run. */
         core->loop = uv_default_loop();
         int error = core_arbiter_etcd_open(core);
-        struct etcd_arbiter *w = core->etcd;
+        struct etcd_arbiter *etcd = core->etcd;
 
         if (!error)
-                error = start_helper(w);
+                error = start_helper(etcd);
         if (error) {
                 text_copy(why, ETCD_TEXT_SIZE, strerror(-error));
                 return false;
         }
-        w->request = (struct etcd_request){.op = ETCD_PROBE, .timeout_ms = VOTE_TEST_TIMEOUT_S * 1000 / 2};
-        struct pollfd readable = {.fd = w->helper.socket, .events = POLLIN};
-        bool answered = supervised_send(&w->helper, &w->request, sizeof(w->request)) == 0 &&
+        etcd->request = (struct etcd_request){.op = ETCD_PROBE, .timeout_ms = VOTE_TEST_TIMEOUT_S * 1000 / 2};
+        struct pollfd readable = {.fd = etcd->helper.socket, .events = POLLIN};
+        bool answered = supervised_send(&etcd->helper, &etcd->request, sizeof(etcd->request)) == 0 &&
                         poll(&readable, 1, VOTE_TEST_TIMEOUT_S * 1000) == 1 &&
-                        supervised_receive(&w->helper, &w->reply, sizeof(w->reply), 0) == sizeof(w->reply);
-        supervised_stop(&w->helper, 0);
-        w->reply.text[sizeof(w->reply.text) - 1] = '\0';
-        text_copy(why, ETCD_TEXT_SIZE, answered ? w->reply.text : "etcd does not respond");
-        return answered && w->reply.result != ETCD_FAILED;
+                        supervised_receive(&etcd->helper, &etcd->reply, sizeof(etcd->reply), 0) ==
+                                sizeof(etcd->reply);
+        supervised_stop(&etcd->helper, 0);
+        etcd->reply.text[sizeof(etcd->reply.text) - 1] = '\0';
+        text_copy(why, ETCD_TEXT_SIZE, answered ? etcd->reply.text : "etcd does not respond");
+        return answered && etcd->reply.result != ETCD_FAILED;
 }

@@ -33,17 +33,17 @@ int core_arbiter_fence_open(struct core *core)
         return uv_timer_init(core->loop, &core->fence_timer);
 }
 
-void core_arbiter_fence_request(struct core *core, const struct arbiter_request *q)
+void core_arbiter_fence_request(struct core *core, const struct arbiter_request *request)
 {
         const char *name = core->config->node[peer_node(core)].name, *text;
         instant now = instant_now();
         struct peer_liveness liveness = cluster_get_peer_liveness(core->cluster, (uint8_t)peer_node(core));
         core->fence_arbiter.dead = cluster_timing(core->cluster).dead;
-        bool begin = arbiter_fence_handle_request(&core->fence_arbiter, q, &liveness, now, &core->fence_reply,
-                                                  &text);
+        bool begin = arbiter_fence_handle_request(&core->fence_arbiter, request, &liveness, now,
+                                                  &core->fence_reply, &text);
 
         core->fence_requested_at = now;
-        if (q->type != ARBITER_PROBE)
+        if (request->type != ARBITER_PROBE)
                 core_arbiter_set_status(core, "the deciding vote %s this node: %s %s",
                                         core->fence_reply.granted ? "goes to" : "does not go to", name, text);
         uv_timer_start(&core->fence_timer, on_timer, 0, 0);

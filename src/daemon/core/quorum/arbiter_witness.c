@@ -112,17 +112,17 @@ static void report_no_response(struct witness_client *w, const char *why)
 
 static void send_request(struct witness_client *w)
 {
-        struct witness_request *q = &w->request;
+        struct witness_request *request = &w->request;
         struct sent_request *a;
 
-        q->seq = ++w->seq;
-        q->run_id = w->incarnation;
-        int n = witness_request_encode(q, w->body, sizeof(w->body));
+        request->seq = ++w->seq;
+        request->run_id = w->incarnation;
+        int n = witness_request_encode(request, w->body, sizeof(w->body));
         if (n > 0)
                 n = cipher_encrypt(w->use_second_key ? &w->second_cipher : &w->cipher, w->body, (size_t)n,
                                    w->packet, sizeof(w->packet));
-        a = &w->sent[q->seq % SENT_REQUESTS_MAX];
-        *a = (struct sent_request){.seq = q->seq, .at = instant_now()};
+        a = &w->sent[request->seq % SENT_REQUESTS_MAX];
+        *a = (struct sent_request){.seq = request->seq, .at = instant_now()};
         if (w->unanswered_since.us == 0)
                 w->unanswered_since = a->at;
         int error = n > 0 ? send_packet(w, (size_t)n) : n;
@@ -131,20 +131,21 @@ static void send_request(struct witness_client *w)
                 report_no_response(w, strerror(-error));
 }
 
-void core_arbiter_witness_request(struct core *core, const struct arbiter_request *q)
+void core_arbiter_witness_request(struct core *core, const struct arbiter_request *request)
 {
         struct witness_client *w = core->witness;
-        const struct shared_state *l = core->inherited.shared;
+        const struct shared_state *shared = core->inherited.shared;
         const char *name = core->config->node[core->self].name;
 
-        if (w->unanswered_since.us != 0 && span_between(w->unanswered_since, instant_now()).us >= q->dead.us)
+        if (w->unanswered_since.us != 0 &&
+            span_between(w->unanswered_since, instant_now()).us >= request->dead.us)
                 report_no_response(w,
                                    "check that haven-witness is running, is reachable over UDP, and has this "
                                    "cluster's name and key");
         if (w->unanswered_since.us != 0)
                 w->use_second_key = !w->use_second_key;
         w->request = witness_from_arbiter_request(
-                q, name, (struct incarnation){.boot = l->boot, .core = l->core}, w->document);
+                request, name, (struct incarnation){.boot = shared->boot, .core = shared->core}, w->document);
         w->repeated = false;
         send_request(w);
 }
@@ -214,7 +215,7 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                       unsigned flags)
 {
         struct witness_client *w = udp->data;
-        const struct shared_state *l = w->core->inherited.shared;
+        const struct shared_state *shared = w->core->inherited.shared;
         struct witness_reply a;
         size_t length;
 
@@ -232,7 +233,8 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 why = witness_reply_decode(w->body, length, &a);
         if (why == PACKET_ACCEPTED && a.to != text_hash(w->core->config->node[w->core->self].name))
                 why = PACKET_NOT_FOR_US;
-        if (why == PACKET_ACCEPTED && (a.incarnation.boot != l->boot || a.incarnation.core != l->core))
+        if (why == PACKET_ACCEPTED &&
+            (a.incarnation.boot != shared->boot || a.incarnation.core != shared->core))
                 why = PACKET_OLD_INCARNATION;
         if (why != PACKET_ACCEPTED) {
                 log_rejected_packet(w, why, from);

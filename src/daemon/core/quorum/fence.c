@@ -90,30 +90,30 @@ static bool are_all_stops_complete(const struct core *core)
 static void request_watchdog_arming(struct core *core)
 {
         const struct config_watchdog *w = &core->config->watchdog;
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
-        text_copy(l->watchdog_device, sizeof(l->watchdog_device), w->device);
-        l->watchdog_timeout_s = (uint32_t)((w->timeout.us + 999999) / 1000000);
-        atomic_store(&l->watchdog_wanted, 1);
+        text_copy(shared->watchdog_device, sizeof(shared->watchdog_device), w->device);
+        shared->watchdog_timeout_s = (uint32_t)((w->timeout.us + 999999) / 1000000);
+        atomic_store(&shared->watchdog_wanted, 1);
         wake_supervisor(core);
 }
 
 void core_watchdog_update(struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
 
         if (!core->config->watchdog.present)
                 return;
-        if (!atomic_load(&l->watchdog_wanted) && are_all_stops_complete(core))
+        if (!atomic_load(&shared->watchdog_wanted) && are_all_stops_complete(core))
                 request_watchdog_arming(core);
-        int32_t state = atomic_load(&l->watchdog_state);
+        int32_t state = atomic_load(&shared->watchdog_state);
         if (state == core->watchdog_state)
                 return;
         core->watchdog_state = state;
         span wait = SPAN_ZERO;
         char text[VIEW_WATCHDOG_TEXT_SIZE];
         if (state == WATCHDOG_STATE_ARMED)
-                wait = span_add(timing_add_drift(watchdog_max_reset_delay(l->watchdog_armed_s)),
+                wait = span_add(timing_add_drift(watchdog_max_reset_delay(shared->watchdog_armed_s)),
                                 core->config->watchdog.reset);
         core_log_event(core, "watchdog",
                        state == WATCHDOG_STATE_ARMED ? CODE_WATCHDOG_ARMED : CODE_WATCHDOG_UNRELIABLE,
@@ -124,21 +124,21 @@ void core_watchdog_update(struct core *core)
 
 const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG_TEXT_SIZE])
 {
-        struct shared_state *l = core->inherited.shared;
-        int32_t state = atomic_load(&l->watchdog_state);
+        struct shared_state *shared = core->inherited.shared;
+        int32_t state = atomic_load(&shared->watchdog_state);
 
         text[0] = '\0';
         if (!core->config->watchdog.present)
                 return text;
         if (state == WATCHDOG_STATE_ARMED)
-                snprintf(text, VIEW_WATCHDOG_TEXT_SIZE, "armed, %u s (%s)", l->watchdog_armed_s,
-                         l->watchdog_identity);
+                snprintf(text, VIEW_WATCHDOG_TEXT_SIZE, "armed, %u s (%s)", shared->watchdog_armed_s,
+                         shared->watchdog_identity);
         else if (state == WATCHDOG_STATE_UNRELIABLE)
                 snprintf(text, VIEW_WATCHDOG_TEXT_SIZE,
                          "armed, %u s, but killing havend would disarm it; load %.31s with nowayout=1",
-                         l->watchdog_armed_s, l->watchdog_identity);
+                         shared->watchdog_armed_s, shared->watchdog_identity);
         else if (state < 0)
-                snprintf(text, VIEW_WATCHDOG_TEXT_SIZE, "not armed: %.40s: %s", l->watchdog_device,
+                snprintf(text, VIEW_WATCHDOG_TEXT_SIZE, "not armed: %.40s: %s", shared->watchdog_device,
                          strerror(-state));
         else
                 snprintf(text, VIEW_WATCHDOG_TEXT_SIZE, "not armed yet");

@@ -19,11 +19,11 @@ uint32_t core_lease_gate_id(const struct core *core)
  * blocked. */
 static bool add_inherited_addresses(struct core *core)
 {
-        struct shared_state *l = core->inherited.shared;
+        struct shared_state *shared = core->inherited.shared;
         int error = 0;
 
-        for (size_t i = 0; i < shared_address_capacity(l) && !error; i++) {
-                struct shared_address *a = shared_address_at(l, i);
+        for (size_t i = 0; i < shared_address_capacity(shared) && !error; i++) {
+                struct shared_address *a = shared_address_at(shared, i);
                 enum shared_entry_state state = shared_entry_get_state(&a->state);
                 if (state != SHARED_ENTRY_FREE)
                         error = vip_gate_add_address(core->vip_manager, &a->ip, a->prefix,

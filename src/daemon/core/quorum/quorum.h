@@ -6,7 +6,7 @@
 
 /* arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
-void core_arbiter_fence_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_fence_request(struct core *core, const struct arbiter_request *request);
 /* Reports the result of fencing a node to the fence arbiter. `off` is true if a fence agent has confirmed
  * that the node is fenced. `asked` is the time at which that agent was started. */
 void core_arbiter_on_fence_result(struct core *core, int node, bool off, instant asked);
@@ -40,13 +40,13 @@ void core_arbiter_set_status(struct core *core, const char *format, ...)
 
 /* arbiter_witness.c */
 int core_arbiter_witness_open(struct core *core, const struct keyring *keys);
-void core_arbiter_witness_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_witness_request(struct core *core, const struct arbiter_request *request);
 void core_arbiter_witness_set_keys(struct core *core, const struct keyring *keys);
 void core_arbiter_witness_close(struct core *core);
 
 /* arbiter_etcd.c */
 int core_arbiter_etcd_open(struct core *core);
-void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *request);
 void core_arbiter_etcd_close(struct core *core);
 /* Size of the message buffer of core_arbiter_etcd_can_vote(). */
 #define ETCD_TEXT_SIZE 160
@@ -65,7 +65,7 @@ void core_lease_gate_view(const struct core *core, struct view *ret_view);
 
 /* arbiter_disk.c */
 int core_arbiter_disk_open(struct core *core, const struct keyring *keys);
-void core_arbiter_disk_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_disk_request(struct core *core, const struct arbiter_request *request);
 void core_arbiter_disk_set_keys(struct core *core, const struct keyring *keys);
 /* Derives the keys that protect the records on a shared disk. The caller must wipe them. */
 void core_derive_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys);

@@ -67,15 +67,15 @@ void core_unfence_close(struct core *core)
 
 /* --- Conditions for unfencing --- */
 
-/* Returns whether the group `t` might use the shared storage that fencing protects, which is true for groups
+/* Returns whether the group `ownership` might use the shared storage that fencing protects, which is true for groups
  * with `exclusive = data`. A group that is no longer configured is assumed to use it, because its settings
  * are unknown. A cluster lock never does. */
-static bool may_use_storage(const struct config *c, const struct cluster_ownership *t)
+static bool may_use_storage(const struct config *c, const struct cluster_ownership *ownership)
 {
         for (size_t i = 0; i < c->group_count; i++)
-                if (c->group[i].id == t->group)
+                if (c->group[i].id == ownership->group)
                         return has_exclusive_data(&c->group[i]);
-        return !t->lock[0];
+        return !ownership->lock[0];
 }
 
 /* Returns whether groups on this node are using the shared storage that fencing protects, are still stopping,
@@ -86,10 +86,11 @@ static enum unfencer_storage_use get_shared_storage_use(const struct core *core)
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
         enum unfencer_storage_use use = UNFENCER_STORAGE_UNUSED;
 
-        for (const struct cluster_ownership *t = p->ownership; t < p->ownership + p->ownership_count; t++) {
-                if (t->state < OWNERSHIP_STARTING || !may_use_storage(core->config, t))
+        for (const struct cluster_ownership *ownership = p->ownership;
+             ownership < p->ownership + p->ownership_count; ownership++) {
+                if (ownership->state < OWNERSHIP_STARTING || !may_use_storage(core->config, ownership))
                         continue;
-                if (t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_STARTED)
+                if (ownership->state == OWNERSHIP_STARTING || ownership->state == OWNERSHIP_STARTED)
                         return UNFENCER_STORAGE_IN_USE;
                 use = UNFENCER_STORAGE_USERS_STOPPING;
         }

@@ -318,24 +318,24 @@ void core_raise_failover_risk_problems(const struct core *core, const struct pro
 
 /* Appends an item to the list of failover preconditions that haven cannot test in advance. If the item does
  * not fit, the list ends with "; and more" instead. */
-static void add_unverified_condition(struct view_failover_forecast *s, const char *what, const char *type,
-                                     const char *name)
+static void add_unverified_condition(struct view_failover_forecast *forecast, const char *what,
+                                     const char *type, const char *name)
 {
         static const char more[] = "; and more";
         char item[VIEW_UNVERIFIED_TEXT_SIZE];
-        size_t n = strlen(s->unverified);
+        size_t n = strlen(forecast->unverified);
 
-        if (n >= strlen(more) && strcmp(s->unverified + n - strlen(more), more) == 0)
+        if (n >= strlen(more) && strcmp(forecast->unverified + n - strlen(more), more) == 0)
                 return;
         size_t length = text_format(item, sizeof(item), "%s%s of %s %s", n ? "; " : "", what, type, name);
-        text_copy(s->unverified + n, sizeof(s->unverified) - n,
-                  n + length + sizeof(more) <= sizeof(s->unverified) ? item : more);
+        text_copy(forecast->unverified + n, sizeof(forecast->unverified) - n,
+                  n + length + sizeof(more) <= sizeof(forecast->unverified) ? item : more);
 }
 
 /* Lists the preconditions of the group's failover that haven cannot test in advance, such as the devices that
  * an OCF agent needs. The list is derived from the configuration. */
 static void list_unverified_conditions(const struct core *core, int group, uint8_t active, instant now,
-                                       struct view_failover_forecast *s)
+                                       struct view_failover_forecast *forecast)
 {
         const struct config *c = core->config;
         const struct config_group *g = &c->group[group];
@@ -345,7 +345,7 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
                 if (!f->confirm && !config_fence_is_poison_pill(f) &&
                     memchr(f->node, active, f->node_count) &&
                     failover_needs_fencing(core, group, active, now))
-                        add_unverified_condition(s, "the device", "fence", f->name);
+                        add_unverified_condition(forecast, "the device", "fence", f->name);
         }
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
                 const char *what = NULL;
@@ -358,7 +358,7 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
                 else if (!config_provider_can_test_access(config_as_address(r)->provider.type))
                         what = "the provider's permissions and limits";
                 if (what)
-                        add_unverified_condition(s, what, config_resource_type_name(r->kind), r->name);
+                        add_unverified_condition(forecast, what, config_resource_type_name(r->kind), r->name);
         }
 }
 

@@ -178,13 +178,13 @@ static void encode_reply_chunk(struct outgoing_events_reply *a, struct writer *w
 
 /* --- Requesting events --- */
 
-static void encode_events_request(const struct events_request *q, int node, struct writer *w)
+static void encode_events_request(const struct events_request *request, int node, struct writer *w)
 {
         writer_put_u8(w, PIGGYBACK_EVENTS_REQUEST);
-        writer_put_u32(w, q->number);
-        writer_put_u16(w, q->count);
-        writer_put_u16(w, q->answer[node].first_missing);
-        writer_put_u16(w, q->answer[node].chunks);
+        writer_put_u32(w, request->number);
+        writer_put_u16(w, request->count);
+        writer_put_u16(w, request->answer[node].first_missing);
+        writer_put_u16(w, request->answer[node].chunks);
 }
 
 static void add_timeline_entry(void *user, const struct view_event *e)
@@ -194,20 +194,20 @@ static void add_timeline_entry(void *user, const struct view_event *e)
         t->entry[t->n++] = (struct timeline_entry){.event = *e};
 }
 
-/* Adds the events from a node's complete reply to the merged list `q->timeline`. Lines that are not valid
+/* Adds the events from a node's complete reply to the merged list `request->timeline`. Lines that are not valid
  * events are skipped. */
-static void merge_reply_events(struct events_request *q, int node)
+static void merge_reply_events(struct events_request *request, int node)
 {
-        struct incoming_events_reply *a = &q->answer[node];
+        struct incoming_events_reply *a = &request->answer[node];
         char *rest = a->text;
         int count = 0;
 
-        for (char *line; count < q->count && (line = strsep(&rest, "\n"));) {
+        for (char *line; count < request->count && (line = strsep(&rest, "\n"));) {
                 json_t *json = json_loads(line, 0, NULL);
-                struct timeline_entry *entry = &q->timeline.entry[q->timeline.n];
+                struct timeline_entry *entry = &request->timeline.entry[request->timeline.n];
                 if (json && view_event_from_json(json, &entry->event) == 0) {
                         entry->node = node;
-                        q->timeline.n++;
+                        request->timeline.n++;
                         count++;
                 }
                 json_decref(json);
@@ -216,15 +216,15 @@ static void merge_reply_events(struct events_request *q, int node)
 
 static void handle_reply_chunk(struct core *core, int node, struct reader *r)
 {
-        struct events_request *q = core->event_collector->request;
+        struct events_request *request = core->event_collector->request;
         uint32_t number = reader_get_u32(r);
         uint16_t piece = reader_get_u16(r), pieces = reader_get_u16(r);
         size_t n = reader_remaining(r);
 
-        if (!q || r->failed || number != q->number || pieces == 0 || pieces > EVENT_CHUNKS_MAX ||
+        if (!request || r->failed || number != request->number || pieces == 0 || pieces > EVENT_CHUNKS_MAX ||
             piece >= pieces || n > EVENT_CHUNK_SIZE_MAX || (n < EVENT_CHUNK_SIZE_MAX && piece + 1 < pieces))
                 return;
-        struct incoming_events_reply *a = &q->answer[node];
+        struct incoming_events_reply *a = &request->answer[node];
         if (!a->wanted || a->complete || (a->chunks && a->chunks != pieces))
                 return;
         if (!a->text)
@@ -240,7 +240,7 @@ static void handle_reply_chunk(struct core *core, int node, struct reader *r)
                 a->first_missing++;
         a->complete = a->first_missing == pieces;
         if (a->complete)
-                merge_reply_events(q, node);
+                merge_reply_events(request, node);
 }
 
 static int compare_entries(const void *a, const void *b)
@@ -256,45 +256,46 @@ static int compare_entries(const void *a, const void *b)
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct events_request *q = handle->data;
+        struct events_request *request = handle->data;
 
         for (int i = 0; i < NODES_MAX; i++)
-                free(q->answer[i].text);
-        free(q->timeline.entry);
-        free(q);
+                free(request->answer[i].text);
+        free(request->timeline.entry);
+        free(request);
 }
 
-static void send_merged_events(struct events_request *q)
+static void send_merged_events(struct events_request *request)
 {
-        const struct config *config = q->core->config;
+        const struct config *config = request->core->config;
         json_t *events = json_array(), *silent = json_array();
-        struct event_timeline *t = &q->timeline;
+        struct event_timeline *t = &request->timeline;
 
         qsort(t->entry, t->n, sizeof(*t->entry), compare_entries);
-        for (size_t i = t->n > q->count ? t->n - q->count : 0; i < t->n; i++) {
+        for (size_t i = t->n > request->count ? t->n - request->count : 0; i < t->n; i++) {
                 json_t *event = view_event_to_json(&t->entry[i].event);
                 json_object_set_new(event, "node", json_string(config->node[t->entry[i].node].name));
                 json_array_append_new(events, event);
         }
         for (size_t i = 0; i < config->node_count; i++)
-                if ((int)i != q->core->self && config->node[i].name[0] && !q->answer[i].complete)
+                if ((int)i != request->core->self && config->node[i].name[0] && !request->answer[i].complete)
                         json_array_append_new(silent, json_string(config->node[i].name));
-        q->core->event_collector->request = NULL;
-        api_reply_events(q->reply, events, silent);
-        uv_close((uv_handle_t *)&q->timer, on_closed);
+        request->core->event_collector->request = NULL;
+        api_reply_events(request->reply, events, silent);
+        uv_close((uv_handle_t *)&request->timer, on_closed);
 }
 
 static void on_poll_timer(uv_timer_t *timer)
 {
-        struct events_request *q = timer->data;
-        span timeout = span_max(CHUNK_TIMEOUT, span_multiply(cluster_timing(q->core->cluster).heartbeat, 20));
+        struct events_request *request = timer->data;
+        span timeout =
+                span_max(CHUNK_TIMEOUT, span_multiply(cluster_timing(request->core->cluster).heartbeat, 20));
         instant now = instant_now();
 
         for (int i = 0; i < NODES_MAX; i++)
-                if (q->answer[i].wanted && !q->answer[i].complete &&
-                    instant_before(now, instant_add(q->answer[i].at, timeout)))
+                if (request->answer[i].wanted && !request->answer[i].complete &&
+                    instant_before(now, instant_add(request->answer[i].at, timeout)))
                         return;
-        send_merged_events(q);
+        send_merged_events(request);
 }
 
 void core_collect_cluster_events(void *user, int count, struct api_reply *reply)
@@ -311,43 +312,43 @@ void core_collect_cluster_events(void *user, int count, struct api_reply *reply)
                                 : "another client is collecting the events of all nodes; try again in a moment");
                 return;
         }
-        struct events_request *q = calloc(1, sizeof(*q));
+        struct events_request *request = calloc(1, sizeof(*request));
         struct timeline_entry *entry =
                 calloc((core->config->node_count + 1) * ((size_t)count + 1), sizeof(*entry));
-        if (!q || !entry) {
-                free(q);
+        if (!request || !entry) {
+                free(request);
                 free(entry);
                 api_reply_send(reply, -ENOMEM, "");
                 return;
         }
-        *q = (struct events_request){
+        *request = (struct events_request){
                 .core = core, .reply = reply, .count = (uint16_t)count, .timeline.entry = entry};
-        q->number = ++core->event_collector->number ? core->event_collector->number
-                                                    : ++core->event_collector->number;
-        journal_read(core->journal, 0, count, add_timeline_entry, &q->timeline);
-        for (size_t i = 0; i < q->timeline.n; i++)
+        request->number = ++core->event_collector->number ? core->event_collector->number
+                                                          : ++core->event_collector->number;
+        journal_read(core->journal, 0, count, add_timeline_entry, &request->timeline);
+        for (size_t i = 0; i < request->timeline.n; i++)
                 entry[i].node = core->self;
         for (size_t i = 0; i < core->config->node_count; i++) {
-                q->answer[i].wanted = (int)i != core->self && core->config->node[i].name[0] &&
-                                      cluster_node_state(core->cluster, (uint8_t)i, now, text,
-                                                         sizeof(text)) != NODE_OFFLINE;
-                q->answer[i].at = now;
+                request->answer[i].wanted = (int)i != core->self && core->config->node[i].name[0] &&
+                                            cluster_node_state(core->cluster, (uint8_t)i, now, text,
+                                                               sizeof(text)) != NODE_OFFLINE;
+                request->answer[i].at = now;
         }
-        uv_timer_init(core->loop, &q->timer);
-        q->timer.data = q;
-        uv_timer_start(&q->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
-        core->event_collector->request = q;
+        uv_timer_init(core->loop, &request->timer);
+        request->timer.data = request;
+        uv_timer_start(&request->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
+        core->event_collector->request = request;
 }
 
 /* --- Data attached to heartbeats --- */
 
 static bool write_pending_events_request(const struct event_collector *g, int node, struct writer *w)
 {
-        const struct events_request *q = g->request;
+        const struct events_request *request = g->request;
 
-        if (!q || !q->answer[node].wanted || q->answer[node].complete)
+        if (!request || !request->answer[node].wanted || request->answer[node].complete)
                 return false;
-        encode_events_request(q, node, w);
+        encode_events_request(request, node, w);
         return true;
 }
 

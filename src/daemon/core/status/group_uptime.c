@@ -48,21 +48,22 @@ static bool read_start_record(const struct alert_record *r, struct start_record 
         return !in.failed && version == RECORD_VERSION;
 }
 
-static void write_start_record(struct monitoring *w, const struct start_record *p)
+static void write_start_record(struct monitoring *mon, const struct start_record *record)
 {
         uint8_t bytes[START_RECORD_SIZE_MAX];
         struct writer out;
 
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, RECORD_VERSION);
-        writer_put_text(&out, p->group);
-        writer_put_text(&out, p->node);
-        writer_put_u32(&out, p->epoch.term);
-        writer_put_u32(&out, p->epoch.n);
-        writer_put_u64(&out, (uint64_t)p->wall_us);
-        alert_state_put(w->alert_state, start_record_key(p->group, p->node), ALERT_RECORD_GROUP_PLACEMENT,
-                        bytes, (size_t)(out.at - bytes), (uint32_t)(monitoring_now().wall_us / 1000000));
-        file_saver_mark_dirty(w->saver);
+        writer_put_text(&out, record->group);
+        writer_put_text(&out, record->node);
+        writer_put_u32(&out, record->epoch.term);
+        writer_put_u32(&out, record->epoch.n);
+        writer_put_u64(&out, (uint64_t)record->wall_us);
+        alert_state_put(mon->alert_state, start_record_key(record->group, record->node),
+                        ALERT_RECORD_GROUP_PLACEMENT, bytes, (size_t)(out.at - bytes),
+                        (uint32_t)(monitoring_now().wall_us / 1000000));
+        file_saver_mark_dirty(mon->saver);
 }
 
 static bool find_start_record(const struct core *core, int group, int node, struct epoch epoch,
@@ -116,49 +117,49 @@ static void on_journal_event(void *user, const struct view_event *e)
 /* Searches the event journal for the start time of a group that the previous haven-core left running. This is
  * needed if the replicated alert state has no start time, because an older release started the group or
  * because that state was lost. Returns 0 if the journal has no such event. */
-static int64_t find_start_in_journal(const struct core *core, const struct start_record *p)
+static int64_t find_start_in_journal(const struct core *core, const struct start_record *record)
 {
-        struct journal_search s = {.record = p};
+        struct journal_search s = {.record = record};
 
-        snprintf(s.epoch, sizeof(s.epoch), "%u.%u", p->epoch.term, p->epoch.n);
+        snprintf(s.epoch, sizeof(s.epoch), "%u.%u", record->epoch.term, record->epoch.n);
         journal_read(core->journal, 0, JOURNAL_READ_MAX, on_journal_event, &s);
         return s.wall_us;
 }
 
 /* Erases the recorded start times of groups and nodes that are no longer configured. */
-static void prune_stale_records(struct monitoring *w)
+static void prune_stale_records(struct monitoring *mon)
 {
-        const struct config *config = w->core->config;
+        const struct config *config = mon->core->config;
         const struct alert_record *r;
         struct start_record p;
 
         for (uint64_t from = 0;
-             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_GROUP_PLACEMENT, from));) {
+             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_GROUP_PLACEMENT, from));) {
                 from = r->key + 1;
                 if (read_start_record(r, &p) &&
                     (config_find_group(config, p.group) < 0 || config_find_node(config, p.node) < 0))
-                        alert_state_erase(w->alert_state, r->key,
+                        alert_state_erase(mon->alert_state, r->key,
                                           (uint32_t)(monitoring_now().wall_us / 1000000));
         }
 }
 
-static bool is_adopted_group(const struct core *core, const struct cluster_ownership *t)
+static bool is_adopted_group(const struct core *core, const struct cluster_ownership *ownership)
 {
         for (uint8_t i = 0; i < core->adopted_state.ownership_count; i++)
-                if (core->adopted_state.ownership[i].group == t->group)
-                        return epoch_equal(core->adopted_state.ownership[i].epoch, t->epoch);
+                if (core->adopted_state.ownership[i].group == ownership->group)
+                        return epoch_equal(core->adopted_state.ownership[i].epoch, ownership->epoch);
         return false;
 }
 
-/* Returns the index of the group of entry `t` if that group runs on this node and its start time has not been
+/* Returns the index of the group of entry `ownership` if that group runs on this node and its start time has not been
  * recorded yet. Otherwise returns -1. */
-static int find_group_without_start_time(const struct core *core, const struct cluster_ownership *t)
+static int find_group_without_start_time(const struct core *core, const struct cluster_ownership *ownership)
 {
         struct start_record p;
 
-        for (int g = 0; t->state == OWNERSHIP_STARTED && g < (int)core->config->group_count; g++)
-                if (core->config->group[g].id == t->group)
-                        return find_start_record(core, g, core->self, t->epoch, &p) ? -1 : g;
+        for (int g = 0; ownership->state == OWNERSHIP_STARTED && g < (int)core->config->group_count; g++)
+                if (core->config->group[g].id == ownership->group)
+                        return find_start_record(core, g, core->self, ownership->epoch, &p) ? -1 : g;
         return -1;
 }
 
@@ -170,20 +171,21 @@ static int find_group_without_start_time(const struct core *core, const struct c
  * machine without a real-time clock boots in the year 2000 and gets the correct time later. */
 static void adjust_for_clock_step(struct core *core, const struct cluster_shared_state *shared)
 {
-        struct monitoring *w = core->monitoring;
+        struct monitoring *mon = core->monitoring;
         struct watch_time t = monitoring_now();
-        int64_t at_zero = t.wall_us - t.now.us, step = w->wall_offset_us ? at_zero - w->wall_offset_us : 0;
+        int64_t at_zero = t.wall_us - t.now.us,
+                step = mon->wall_offset_us ? at_zero - mon->wall_offset_us : 0;
         struct start_record p;
 
-        if (w->wall_offset_us && llabs(step) < CLOCK_STEP_THRESHOLD_US)
+        if (mon->wall_offset_us && llabs(step) < CLOCK_STEP_THRESHOLD_US)
                 return;
-        w->wall_offset_us = at_zero;
+        mon->wall_offset_us = at_zero;
         for (int g = 0; step && g < (int)core->config->group_count; g++)
                 for (uint8_t i = 0; i < shared->ownership_count; i++)
                         if (core->config->group[g].id == shared->ownership[i].group &&
                             find_start_record(core, g, core->self, shared->ownership[i].epoch, &p)) {
                                 p.wall_us += step;
-                                write_start_record(w, &p);
+                                write_start_record(mon, &p);
                         }
 }
 
@@ -200,16 +202,16 @@ void core_group_uptime_update(struct core *core)
                 core->adopted_state = *shared;
         core->has_adopted_state = true;
         for (uint8_t i = 0; i < shared->ownership_count; i++) {
-                const struct cluster_ownership *t = &shared->ownership[i];
-                struct start_record p = {.epoch = t->epoch};
-                int group = find_group_without_start_time(core, t);
+                const struct cluster_ownership *ownership = &shared->ownership[i];
+                struct start_record p = {.epoch = ownership->epoch};
+                int group = find_group_without_start_time(core, ownership);
 
                 if (group < 0)
                         continue;
                 text_copy(p.group, sizeof(p.group), core->config->group[group].name);
                 text_copy(p.node, sizeof(p.node), core->config->node[core->self].name);
-                p.wall_us = is_adopted_group(core, t) ? find_start_in_journal(core, &p)
-                                                      : monitoring_now().wall_us;
+                p.wall_us = is_adopted_group(core, ownership) ? find_start_in_journal(core, &p)
+                                                              : monitoring_now().wall_us;
                 write_start_record(core->monitoring, &p);
                 prune_stale_records(core->monitoring);
         }

@@ -93,13 +93,13 @@ static json_t *scenario_to_json(const char *what, const char *group, const char 
 }
 
 /* Adds the reason for which the command would be refused without --force, and the groups that it would stop. */
-static json_t *add_predicted_outage(const struct core *core, const struct cluster_command *o,
+static json_t *add_predicted_outage(const struct core *core, const struct cluster_command *command,
                                     json_t *scenario)
 {
-        struct planned_obstacle obstacle = planned_predict_command(core->cluster, o);
+        struct planned_obstacle obstacle = planned_predict_command(core->cluster, command);
         char text[OUTAGE_TEXT_SIZE];
 
-        if (!core_describe_outage(core, obstacle, o->node, text, sizeof(text)))
+        if (!core_describe_outage(core, obstacle, command->node, text, sizeof(text)))
                 return scenario;
         json_t *stops = json_array();
         for (uint64_t left = obstacle.groups; left; left &= left - 1)

@@ -95,15 +95,15 @@ static int create_status_file(const char *path, struct status_file_writer *w)
         return error;
 }
 
-static void write_host_info(const struct core *core, struct status_file *p)
+static void write_host_info(const struct core *core, struct status_file *file)
 {
         char boot[BOOT_ID_SIZE];
 
         if (boot_id_read(boot) > 0) {
                 boot[strcspn(boot, "\n")] = '\0';
-                text_copy(p->boot, sizeof(p->boot), boot);
+                text_copy(file->boot, sizeof(file->boot), boot);
         }
-        text_copy(p->cgroup_root, sizeof(p->cgroup_root), core->inherited.shared->cgroup_root);
+        text_copy(file->cgroup_root, sizeof(file->cgroup_root), core->inherited.shared->cgroup_root);
 }
 
 void core_status_file_open(struct core *core)
@@ -144,12 +144,12 @@ void core_status_file_ensure_exists(struct core *core)
         core_status_file_write(core);
 }
 
-static enum haven_state to_haven_state(const struct cluster_ownership *t)
+static enum haven_state to_haven_state(const struct cluster_ownership *ownership)
 {
-        switch (t->state) {
-        case OWNERSHIP_STARTING: return t->was_started ? HAVEN_ACTIVE : HAVEN_STARTING;
+        switch (ownership->state) {
+        case OWNERSHIP_STARTING: return ownership->was_started ? HAVEN_ACTIVE : HAVEN_STARTING;
         case OWNERSHIP_STARTED: return HAVEN_ACTIVE;
-        case OWNERSHIP_STOPPING: return t->frozen ? HAVEN_AWAY : HAVEN_LEAVING;
+        case OWNERSHIP_STOPPING: return ownership->frozen ? HAVEN_AWAY : HAVEN_LEAVING;
         case OWNERSHIP_STOP_FAILED:
         case OWNERSHIP_FAILED: return HAVEN_LEAVING;
         case OWNERSHIP_NONE:
@@ -158,14 +158,15 @@ static enum haven_state to_haven_state(const struct cluster_ownership *t)
         return HAVEN_AWAY;
 }
 
-static enum haven_state local_group_state(struct core *core, int group, const struct cluster_ownership *t)
+static enum haven_state local_group_state(struct core *core, int group,
+                                          const struct cluster_ownership *ownership)
 {
         if (core->config->group[group].everywhere) {
                 enum group_state s = cluster_group_state_on_node(core->cluster, (uint8_t)group,
                                                                  (uint8_t)core->self, instant_now());
                 return s == GROUP_STARTED ? HAVEN_ACTIVE : s == GROUP_STARTING ? HAVEN_STARTING : HAVEN_AWAY;
         }
-        return t ? to_haven_state(t) : HAVEN_AWAY;
+        return ownership ? to_haven_state(ownership) : HAVEN_AWAY;
 }
 
 static void fill_status_file_group(struct core *core, int group, struct status_file_group *to)
@@ -174,19 +175,19 @@ static void fill_status_file_group(struct core *core, int group, struct status_f
         const struct assignment *a =
                 document_find_group_hinted(cluster_document(core->cluster), g->id, (size_t)group);
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
-        const struct cluster_ownership *t = NULL;
+        const struct cluster_ownership *ownership = NULL;
 
-        for (uint8_t i = 0; i < p->ownership_count && !t; i++)
+        for (uint8_t i = 0; i < p->ownership_count && !ownership; i++)
                 if (p->ownership[i].group == g->id)
-                        t = &p->ownership[i];
+                        ownership = &p->ownership[i];
         text_copy(to->name, sizeof(to->name), g->name);
         to->everywhere = g->everywhere;
-        to->state = local_group_state(core, group, t);
+        to->state = local_group_state(core, group, ownership);
         /* For a group that runs here, publish the epoch (fencing token) with which it was started, even if
          * the replicated state has a newer one. */
         struct epoch e = a ? a->epoch : (struct epoch){0};
-        if (t && to->state != HAVEN_AWAY && !g->everywhere)
-                e = t->epoch;
+        if (ownership && to->state != HAVEN_AWAY && !g->everywhere)
+                e = ownership->epoch;
         to->token = (uint64_t)e.term << 32 | e.n;
         if (a && a->owner != NODE_NONE)
                 text_copy(to->node, sizeof(to->node), core->config->node[a->owner].name);
@@ -198,15 +199,15 @@ static void append_status_file_locks(const struct core *core, struct status_file
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
 
         for (uint8_t i = 0; i < p->ownership_count && list->count < STATUS_FILE_GROUPS_MAX; i++) {
-                const struct cluster_ownership *t = &p->ownership[i];
-                if (!t->lock[0] || to_haven_state(t) == HAVEN_AWAY || epoch_is_none(t->epoch) ||
-                    core_lock_is_revoked(core, t->group))
+                const struct cluster_ownership *ownership = &p->ownership[i];
+                if (!ownership->lock[0] || to_haven_state(ownership) == HAVEN_AWAY ||
+                    epoch_is_none(ownership->epoch) || core_lock_is_revoked(core, ownership->group))
                         continue;
                 struct status_file_group *to = &list->group[list->count++];
-                text_copy(to->name, sizeof(to->name), t->lock);
+                text_copy(to->name, sizeof(to->name), ownership->lock);
                 text_copy(to->node, sizeof(to->node), core->config->node[core->self].name);
-                to->state = to_haven_state(t);
-                to->token = (uint64_t)t->epoch.term << 32 | t->epoch.n;
+                to->state = to_haven_state(ownership);
+                to->token = (uint64_t)ownership->epoch.term << 32 | ownership->epoch.n;
         }
 }
 

@@ -388,29 +388,30 @@ static void describe_delay_cause(struct core *core, const struct cluster_tuning_
         }
 }
 
-static void fill_timing_status(struct core *core, struct view_timing *s)
+static void fill_timing_status(struct core *core, struct view_timing *timing)
 {
         struct timing t = cluster_timing(core->cluster);
         struct cluster_tuning_status p = cluster_get_tuning_status(core->cluster);
 
-        s->heartbeat_us = t.heartbeat.us;
-        s->dead_us = t.dead.us;
-        s->held_us = core_loop_latency_max(core).us;
-        s->chosen = p.active;
+        timing->heartbeat_us = t.heartbeat.us;
+        timing->dead_us = t.dead.us;
+        timing->held_us = core_loop_latency_max(core).us;
+        timing->chosen = p.active;
         if (!p.active)
                 return;
-        s->least_us = p.min_dead.us;
-        s->could_us = p.required_dead.us;
-        s->without_us = p.dead_without_worst.us;
+        timing->least_us = p.min_dead.us;
+        timing->could_us = p.required_dead.us;
+        timing->without_us = p.dead_without_worst.us;
         struct timeout_floor limit = cluster_timeout_floor(core->cluster);
-        s->restart_least_us = limit.dead.us;
+        timing->restart_least_us = limit.dead.us;
         if (limit.dead.us)
-                cluster_timeout_floor_text(core->cluster, &limit, s->restart_cause, sizeof(s->restart_cause));
-        s->late_us = p.worst.worst_delay.us;
+                cluster_timeout_floor_text(core->cluster, &limit, timing->restart_cause,
+                                           sizeof(timing->restart_cause));
+        timing->late_us = p.worst.worst_delay.us;
         if (p.worst.worst_delay.us == 0)
                 return;
-        s->wall_us = instant_wall_clock_us() - span_between(p.worst.when, instant_now()).us;
-        describe_delay_cause(core, &p, s->cause, sizeof(s->cause));
+        timing->wall_us = instant_wall_clock_us() - span_between(p.worst.when, instant_now()).us;
+        describe_delay_cause(core, &p, timing->cause, sizeof(timing->cause));
 }
 
 static void fill_timing_text(struct core *core, struct view *v)

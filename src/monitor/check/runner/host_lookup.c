@@ -32,7 +32,7 @@ static void close_lookup(struct host_lookup *l)
         dns_loop_close(&l->ares, on_handle_closed, l);
 }
 
-static void set_lookup_failure(int status, struct probe_result *e)
+static void set_lookup_failure(int status, struct probe_result *result)
 {
         switch (status) {
         /* Older versions of c-ares report ESERVFAIL, EREFUSED and ENOTIMP as ARES_ECONNREFUSED. */
@@ -40,17 +40,17 @@ static void set_lookup_failure(int status, struct probe_result *e)
         case ARES_EREFUSED:
         case ARES_ENOTIMP:
         case ARES_ETIMEOUT:
-        case ARES_ECONNREFUSED: e->reason = REASON_LOOKUP_TIMEOUT; break;
+        case ARES_ECONNREFUSED: result->reason = REASON_LOOKUP_TIMEOUT; break;
         case ARES_ENOMEM:
-                e->reason = REASON_LOCAL_ERROR;
-                e->detail = ENOMEM;
+                result->reason = REASON_LOCAL_ERROR;
+                result->detail = ENOMEM;
                 break;
         case ARES_SUCCESS: /* The name has only addresses of another family. */
         case ARES_ENOTFOUND:
-        case ARES_ENODATA: e->reason = REASON_NAME_NOT_FOUND; break;
+        case ARES_ENODATA: result->reason = REASON_NAME_NOT_FOUND; break;
         default:
-                e->reason = REASON_NAME_NOT_FOUND;
-                probe_set_message(e, "%s", ares_strerror(status));
+                result->reason = REASON_NAME_NOT_FOUND;
+                probe_set_message(result, "%s", ares_strerror(status));
                 break;
         }
 }

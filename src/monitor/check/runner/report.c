@@ -25,51 +25,51 @@ bool runner_send_packet(struct runner *r, const struct checker_packet *p)
         return false;
 }
 
-static bool try_send_report(struct scheduled_check *l)
+static bool try_send_report(struct scheduled_check *sc)
 {
         struct checker_packet p = {.type = PACKET_REPORT,
-                                   .id = l->id,
-                                   .generation = l->generation,
-                                   .health = l->health,
-                                   .outcome = l->outcome,
-                                   .probed_at = l->probed_at};
+                                   .id = sc->id,
+                                   .generation = sc->generation,
+                                   .health = sc->health,
+                                   .outcome = sc->outcome,
+                                   .probed_at = sc->probed_at};
 
-        if (l->outcome.message != NULL)
-                text_copy(p.message, sizeof(p.message), l->outcome.message);
-        if (!runner_send_packet(l->runner, &p))
+        if (sc->outcome.message != NULL)
+                text_copy(p.message, sizeof(p.message), sc->outcome.message);
+        if (!runner_send_packet(sc->runner, &p))
                 return false;
-        l->reported_at = l->probed_at;
-        l->probes_since_report = 0;
-        l->message_changed = false;
-        l->report_pending = false;
+        sc->reported_at = sc->probed_at;
+        sc->probes_since_report = 0;
+        sc->message_changed = false;
+        sc->report_pending = false;
         return true;
 }
 
-static void send_or_defer_report(struct scheduled_check *l)
+static void send_or_defer_report(struct scheduled_check *sc)
 {
-        struct runner *r = l->runner;
+        struct runner *r = sc->runner;
 
-        if (try_send_report(l))
+        if (try_send_report(sc))
                 return;
-        l->report_pending = true;
-        if (l->id < r->first_pending_id)
-                r->first_pending_id = l->id;
+        sc->report_pending = true;
+        if (sc->id < r->first_pending_id)
+                r->first_pending_id = sc->id;
         runner_poll_writable(r, true);
 }
 
 /* Adds the check to the batch of unchanged results. If the batch is lost because haven-core is not reading,
  * the check is reported again ten probes later. */
-static void batch_unchanged_report(struct scheduled_check *l)
+static void batch_unchanged_report(struct scheduled_check *sc)
 {
-        struct checker_packet *p = &l->runner->unchanged_batch;
+        struct checker_packet *p = &sc->runner->unchanged_batch;
 
-        p->unchanged[p->unchanged_count++] = (struct unchanged_report){.id = l->id,
-                                                                       .generation = l->generation,
-                                                                       .duration = l->outcome.duration,
-                                                                       .probed_at = l->probed_at};
-        l->probes_since_report = 0;
+        p->unchanged[p->unchanged_count++] = (struct unchanged_report){.id = sc->id,
+                                                                       .generation = sc->generation,
+                                                                       .duration = sc->outcome.duration,
+                                                                       .probed_at = sc->probed_at};
+        sc->probes_since_report = 0;
         if (p->unchanged_count == UNCHANGED_REPORTS_MAX)
-                runner_flush_unchanged_reports(l->runner);
+                runner_flush_unchanged_reports(sc->runner);
 }
 
 /* Returns true if the probe must be reported although the check's state and reason code are unchanged. There
@@ -77,45 +77,45 @@ static void batch_unchanged_report(struct scheduled_check *l)
  * haven-core counts. (2) The check is a command that prints a load balancing weight, and its output has
  * changed. (3) The text of a failure has changed, and the last report is at least MESSAGE_REPORT_INTERVAL_MS
  * old. */
-static bool must_report_despite_same_state(const struct scheduled_check *l)
+static bool must_report_despite_same_state(const struct scheduled_check *sc)
 {
-        enum probe_status finding = reason_to_probe_status(l->outcome.reason);
+        enum probe_status finding = reason_to_probe_status(sc->outcome.reason);
 
-        if (finding == PROBE_FAILED && l->outcome.failures <= l->failures_to_report)
+        if (finding == PROBE_FAILED && sc->outcome.failures <= sc->failures_to_report)
                 return true;
-        if (!l->message_changed)
+        if (!sc->message_changed)
                 return false;
-        return (l->check.type == CHECK_COMMAND && l->check.command.weight) ||
+        return (sc->check.type == CHECK_COMMAND && sc->check.command.weight) ||
                (finding != PROBE_SUCCEEDED &&
-                span_between(l->reported_at, l->probed_at).us >= MESSAGE_REPORT_INTERVAL_MS * 1000);
+                span_between(sc->reported_at, sc->probed_at).us >= MESSAGE_REPORT_INTERVAL_MS * 1000);
 }
 
 /* Returns true if the check is up, the probe has succeeded, and its message has not changed. The last full
  * report to haven-core is then still correct except for its timestamps. */
-static bool is_up_and_unchanged(const struct scheduled_check *l)
+static bool is_up_and_unchanged(const struct scheduled_check *sc)
 {
-        return l->health.state == CHECK_STATE_UP &&
-               reason_to_probe_status(l->outcome.reason) == PROBE_SUCCEEDED && !l->message_changed;
+        return sc->health.state == CHECK_STATE_UP &&
+               reason_to_probe_status(sc->outcome.reason) == PROBE_SUCCEEDED && !sc->message_changed;
 }
 
-void runner_report_result(struct scheduled_check *l, bool changed)
+void runner_report_result(struct scheduled_check *sc, bool changed)
 {
-        bool is_due = ++l->probes_since_report >= REPORT_EVERY_N_PROBES;
+        bool is_due = ++sc->probes_since_report >= REPORT_EVERY_N_PROBES;
 
-        if (l->report_pending) /* The pending report will carry the latest result. */
+        if (sc->report_pending) /* The pending report will carry the latest result. */
                 return;
-        if (is_due && !changed && is_up_and_unchanged(l))
-                batch_unchanged_report(l);
-        else if (is_due || changed || must_report_despite_same_state(l))
-                send_or_defer_report(l);
+        if (is_due && !changed && is_up_and_unchanged(sc))
+                batch_unchanged_report(sc);
+        else if (is_due || changed || must_report_despite_same_state(sc))
+                send_or_defer_report(sc);
 }
 
 void runner_send_pending_reports(struct runner *r)
 {
-        struct scheduled_check *l;
+        struct scheduled_check *sc;
 
-        for (uint32_t id = r->first_pending_id; (l = check_map_next(&r->checks, &id)) != NULL; id++)
-                if (l->report_pending && !try_send_report(l)) {
+        for (uint32_t id = r->first_pending_id; (sc = check_map_next(&r->checks, &id)) != NULL; id++)
+                if (sc->report_pending && !try_send_report(sc)) {
                         r->first_pending_id = id;
                         return;
                 }

@@ -50,13 +50,13 @@ static void on_timer(uv_timer_t *timer)
         runner_stalled_ms(r);
         r->now = INSTANT_NEVER;
         r->timer_ms = UINT64_MAX;
-        for (struct timer_entry *d;
-             (d = timer_heap_peek(&r->timers, &by_ms)) != NULL && d->earliest_ms <= now;) {
+        for (struct timer_entry *entry;
+             (entry = timer_heap_peek(&r->timers, &by_ms)) != NULL && entry->earliest_ms <= now;) {
                 r->more_due = ++probe_count > PROBES_PER_ITERATION;
                 if (r->more_due)
                         break;
                 /* The cast is valid because `timer` is the first member of struct scheduled_check. */
-                runner_handle_check_timer((struct scheduled_check *)d);
+                runner_handle_check_timer((struct scheduled_check *)entry);
         }
 }
 
@@ -214,9 +214,9 @@ static void on_closed(uv_handle_t *handle)
 
 void runner_free(struct runner *r)
 {
-        struct scheduled_check *l;
+        struct scheduled_check *sc;
 
-        for (uint32_t id = 0; (l = check_map_next(&r->checks, &id)) != NULL;)
+        for (uint32_t id = 0; (sc = check_map_next(&r->checks, &id)) != NULL;)
                 runner_free_check(check_map_remove(&r->checks, id));
         check_map_free(&r->checks);
         timer_heap_free(&r->timers);

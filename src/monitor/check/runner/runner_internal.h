@@ -98,13 +98,13 @@ uint64_t runner_stalled_ms(struct runner *r);
  * offsets are spread evenly for any number of checks. */
 uint32_t runner_probe_offset_in_interval(uint32_t n);
 /* Schedules the first probe of a new check. Returns 0 or -ENOMEM. */
-int runner_schedule_first_probe(struct scheduled_check *l);
+int runner_schedule_first_probe(struct scheduled_check *sc);
 /* Gives a passive (`trap`) check the last result that it received earlier, if haven-core's START packet
  * contains one. */
-void runner_restore_trap(struct scheduled_check *l, const struct checker_packet *p);
+void runner_restore_trap(struct scheduled_check *sc, const struct checker_packet *p);
 /* Handles a check whose timer has expired: starts a probe, or checks the running probe for a timeout. */
-void runner_handle_check_timer(struct scheduled_check *l);
-void runner_free_check(struct scheduled_check *l);
+void runner_handle_check_timer(struct scheduled_check *sc);
+void runner_free_check(struct scheduled_check *sc);
 
 /* --- report.c --- */
 
@@ -112,7 +112,7 @@ void runner_free_check(struct scheduled_check *l);
 bool runner_send_packet(struct runner *r, const struct checker_packet *p);
 /* Reports a finished probe to haven-core if necessary. `changed` means that the state or the reason has
  * changed. */
-void runner_report_result(struct scheduled_check *l, bool changed);
+void runner_report_result(struct scheduled_check *sc, bool changed);
 /* Sends the check reports that were deferred because the socket to haven-core was full. Called when the
  * socket has become writable. */
 void runner_send_pending_reports(struct runner *r);

@@ -53,34 +53,35 @@ static int grow_heap(struct timer_heap *h)
         return 0;
 }
 
-int timer_heap_add(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms)
+int timer_heap_add(struct timer_heap *h, struct timer_entry *entry, uint64_t from_ms, uint64_t by_ms)
 {
-        assert(d->heap_index == 0 && from_ms <= by_ms);
+        assert(entry->heap_index == 0 && from_ms <= by_ms);
         if (h->count + 1 >= h->capacity && grow_heap(h) != 0)
                 return -ENOMEM;
-        d->earliest_ms = from_ms;
+        entry->earliest_ms = from_ms;
         h->count++;
-        sift_up(h, h->count, (struct timer_heap_slot){.deadline_ms = by_ms, .entry = d});
+        sift_up(h, h->count, (struct timer_heap_slot){.deadline_ms = by_ms, .entry = entry});
         return 0;
 }
 
-void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms)
+void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *entry, uint64_t from_ms, uint64_t by_ms)
 {
-        assert(d->heap_index != 0 && from_ms <= by_ms);
-        d->earliest_ms = from_ms;
-        restore_heap_order(h, d->heap_index, (struct timer_heap_slot){.deadline_ms = by_ms, .entry = d});
+        assert(entry->heap_index != 0 && from_ms <= by_ms);
+        entry->earliest_ms = from_ms;
+        restore_heap_order(h, entry->heap_index,
+                           (struct timer_heap_slot){.deadline_ms = by_ms, .entry = entry});
 }
 
-void timer_heap_remove(struct timer_heap *h, struct timer_entry *d)
+void timer_heap_remove(struct timer_heap *h, struct timer_entry *entry)
 {
-        size_t place = d->heap_index;
+        size_t place = entry->heap_index;
         struct timer_heap_slot last;
 
         if (place == 0)
                 return;
         last = h->slot[h->count--];
-        d->heap_index = 0;
-        if (last.entry != d)
+        entry->heap_index = 0;
+        if (last.entry != entry)
                 restore_heap_order(h, place, last);
 }
 

@@ -24,11 +24,11 @@ struct timer_heap {
 
 /* Adds a timer that may fire from `from_ms` and must fire by `by_ms`, which must not be earlier. The entry
  * must not be in the heap yet. Returns 0 or -ENOMEM. */
-int timer_heap_add(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms);
+int timer_heap_add(struct timer_heap *h, struct timer_entry *entry, uint64_t from_ms, uint64_t by_ms);
 /* Changes the earliest (`from_ms`) and latest (`by_ms`) firing time of an entry that is in the heap. */
-void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms);
+void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *entry, uint64_t from_ms, uint64_t by_ms);
 /* Removes an entry. Does nothing if the entry is not queued. */
-void timer_heap_remove(struct timer_heap *h, struct timer_entry *d);
+void timer_heap_remove(struct timer_heap *h, struct timer_entry *entry);
 /* Returns the entry with the earliest deadline and stores that deadline in `ret_by_ms`. Returns NULL if the
  * heap is empty. */
 struct timer_entry *timer_heap_peek(const struct timer_heap *h, uint64_t *ret_by_ms);

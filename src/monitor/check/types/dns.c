@@ -69,29 +69,29 @@ static bool is_expected_record(const struct check_dns *check, const char *record
 }
 
 static void evaluate_response(const struct check_dns *check, const uint8_t *bytes, size_t size,
-                              struct probe_result *e)
+                              struct probe_result *result)
 {
         static struct dns_answer answer;
 
         if (dns_answer_parse(bytes, size, (enum dns_type)check->type, &answer) != 0) {
-                e->reason = REASON_BAD_RESPONSE;
+                result->reason = REASON_BAD_RESPONSE;
                 return;
         }
         if (answer.count == 0) {
-                e->reason = REASON_NAME_NOT_FOUND;
-                probe_set_message(e, "the DNS response contains no record of the requested type");
+                result->reason = REASON_NAME_NOT_FOUND;
+                probe_set_message(result, "the DNS response contains no record of the requested type");
                 return;
         }
-        e->reason = REASON_OK;
-        probe_set_message(e, "%s%s", answer.text[0], answer.count > 1 ? " and others" : "");
+        result->reason = REASON_OK;
+        probe_set_message(result, "%s%s", answer.text[0], answer.count > 1 ? " and others" : "");
         for (size_t i = 0; check->expect != NULL && i < answer.count; i++) {
                 bool expected = is_expected_record(check, answer.text[i]);
-                e->reason = expected ? REASON_OK : REASON_MISMATCH;
+                result->reason = expected ? REASON_OK : REASON_MISMATCH;
                 /* Stop at the first record that decides the result. If the check allows other records besides
                  * the expected ones (`others`), one expected record makes it succeed. Otherwise one
                  * unexpected record makes it fail. */
                 if (expected == check->others) {
-                        probe_set_message(e, "%s", answer.text[i]);
+                        probe_set_message(result, "%s", answer.text[i]);
                         return;
                 }
         }
@@ -99,41 +99,41 @@ static void evaluate_response(const struct check_dns *check, const uint8_t *byte
 
 static void evaluate_query_result(struct probe *p, int status, int timeouts, const uint8_t *bytes, int size)
 {
-        struct probe_result *e = &p->result;
+        struct probe_result *result = &p->result;
 
         switch (status) {
-        case ARES_SUCCESS: evaluate_response(&p->check->dns, bytes, (size_t)size, e); break;
+        case ARES_SUCCESS: evaluate_response(&p->check->dns, bytes, (size_t)size, result); break;
         case ARES_ENODATA:
-                e->reason = REASON_NAME_NOT_FOUND;
-                probe_set_message(e, "the DNS response contains no record of the requested type");
+                result->reason = REASON_NAME_NOT_FOUND;
+                probe_set_message(result, "the DNS response contains no record of the requested type");
                 break;
-        case ARES_ENOTFOUND: e->reason = REASON_NAME_NOT_FOUND; break;
+        case ARES_ENOTFOUND: result->reason = REASON_NAME_NOT_FOUND; break;
         case ARES_ETIMEOUT:
                 /* c-ares 1.27 also returns ARES_ETIMEOUT if the server refuses the connection. That case is
                  * recognized by `timeouts` being 0. */
                 if (p->malformed)
-                        e->reason = REASON_BAD_RESPONSE;
+                        result->reason = REASON_BAD_RESPONSE;
                 else
-                        e->reason = timeouts == 0 ? REASON_REFUSED : REASON_DATAGRAM_TIMEOUT;
+                        result->reason = timeouts == 0 ? REASON_REFUSED : REASON_DATAGRAM_TIMEOUT;
                 break;
 #if HAVE_DNSREC
         /* c-ares has discarded the only name server, because its address is link-local or site-local. */
         case ARES_ENOSERVER:
-                e->reason = REASON_LOCAL_ERROR;
-                e->detail = EAFNOSUPPORT;
+                result->reason = REASON_LOCAL_ERROR;
+                result->detail = EAFNOSUPPORT;
                 probe_set_message(
-                        e,
+                        result,
                         "the DNS library (c-ares) ignores link-local and site-local name servers; use another address");
                 break;
 #endif
-        case ARES_ECONNREFUSED: e->reason = REASON_REFUSED; break;
+        case ARES_ECONNREFUSED: result->reason = REASON_REFUSED; break;
         case ARES_ENOMEM:
-                e->reason = REASON_LOCAL_ERROR;
-                e->detail = ENOMEM;
+                result->reason = REASON_LOCAL_ERROR;
+                result->detail = ENOMEM;
                 break;
         default:
-                e->reason = REASON_BAD_RESPONSE;
-                probe_set_message(e, "%s", ares_strerror(status));
+                result->reason = REASON_BAD_RESPONSE;
+                probe_set_message(result, "%s", ares_strerror(status));
                 break;
         }
 }

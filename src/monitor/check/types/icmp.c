@@ -160,7 +160,7 @@ static void probe_free(struct probe *p)
         free(p);
 }
 
-static void evaluate_replies(const struct probe *p, struct probe_result *e)
+static void evaluate_replies(const struct probe *p, struct probe_result *result)
 {
         const struct check_icmp *want = &p->check->icmp;
         int lost = want->packets - p->received;
@@ -168,31 +168,31 @@ static void evaluate_replies(const struct probe *p, struct probe_result *e)
         char is[DURATION_TEXT_SIZE], maximum[DURATION_TEXT_SIZE];
 
         if (p->received == 0) {
-                e->reason = REASON_DATAGRAM_TIMEOUT;
+                result->reason = REASON_DATAGRAM_TIMEOUT;
                 return;
         }
-        e->reason = REASON_OK;
+        result->reason = REASON_OK;
         if (lost * 100 > want->loss_max * want->packets) {
-                e->reason = REASON_THRESHOLD;
-                probe_set_message(e, "%d of %d packets lost, but the limit is %d%%", lost, want->packets,
+                result->reason = REASON_THRESHOLD;
+                probe_set_message(result, "%d of %d packets lost, but the limit is %d%%", lost, want->packets,
                                   want->loss_max);
         } else if (want->rtt_max.us > 0 && mean.us > want->rtt_max.us) {
-                e->reason = REASON_THRESHOLD;
-                probe_set_message(e, "mean round trip time is %s, but the limit is %s",
+                result->reason = REASON_THRESHOLD;
+                probe_set_message(result, "mean round trip time is %s, but the limit is %s",
                                   duration_format(mean, is), duration_format(want->rtt_max, maximum));
         } else if (want->packets > 1) {
-                probe_set_message(e, "mean round trip %s, %d of %d packets lost", duration_format(mean, is),
-                                  lost, want->packets);
+                probe_set_message(result, "mean round trip %s, %d of %d packets lost",
+                                  duration_format(mean, is), lost, want->packets);
         }
 }
 
-static void finish_probe(struct probe *p, const struct probe_result *e)
+static void finish_probe(struct probe *p, const struct probe_result *result)
 {
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
 
         probe_free(p);
-        on_done(user, e);
+        on_done(user, result);
 }
 
 static void on_flush(uv_prepare_t *prepare);

@@ -98,17 +98,17 @@ static void probe_free(struct probe *p)
 }
 
 /* Evaluates the file that was fetched by FTP, or its first FTP_FILE_SIZE_MAX bytes. */
-static void evaluate_ftp_file(const struct probe *p, struct probe_result *e)
+static void evaluate_ftp_file(const struct probe *p, struct probe_result *result)
 {
         const char *expect = p->check->login.expect;
 
-        *e = (struct probe_result){.reason = REASON_OK};
-        probe_set_message(e, p->file_bytes == FTP_FILE_SIZE_MAX ? "at least %zu bytes" : "%zu bytes",
+        *result = (struct probe_result){.reason = REASON_OK};
+        probe_set_message(result, p->file_bytes == FTP_FILE_SIZE_MAX ? "at least %zu bytes" : "%zu bytes",
                           p->file_bytes);
         if (expect == NULL || pattern_matches(expect, p->file != NULL ? p->file : "", p->file_bytes))
                 return;
-        e->reason = REASON_MISMATCH;
-        probe_set_message(e, "the first 64 KiB of %.*s do not match '%.*s'",
+        result->reason = REASON_MISMATCH;
+        probe_set_message(result, "the first 64 KiB of %.*s do not match '%.*s'",
                           probe_utf8_prefix_length(p->check->login.path, 100), p->check->login.path,
                           probe_utf8_prefix_length(expect, 100), expect);
 }
@@ -197,31 +197,32 @@ static size_t on_server_response(char *bytes, size_t size, size_t n, void *user)
         return p->bytes > RESPONSE_SIZE_MAX ? 0 : size * n;
 }
 
-static void set_result_from_curl_code(struct probe *p, CURLcode code, struct probe_result *e)
+static void set_result_from_curl_code(struct probe *p, CURLcode code, struct probe_result *result)
 {
         enum check_type kind = p->check->type;
 
-        probe_curl_convert_result(p->easy, code, p->error, e);
+        probe_curl_convert_result(p->easy, code, p->error, result);
         if (code == CURLE_WRITE_ERROR && p->bytes > RESPONSE_SIZE_MAX)
-                probe_set_message(e, "more than %zu KiB", RESPONSE_SIZE_MAX / 1024);
+                probe_set_message(result, "more than %zu KiB", RESPONSE_SIZE_MAX / 1024);
         else if (code == CURLE_LDAP_CANNOT_BIND)
-                e->reason = REASON_DENIED;
+                result->reason = REASON_DENIED;
         else if (code == CURLE_LDAP_SEARCH_FAILED)
                 /* Change only the reason code. The result's message already has the server's text, such as
                  * "No such object". */
-                e->reason = REASON_MISMATCH;
+                result->reason = REASON_MISMATCH;
         else if (code == CURLE_OK && kind == CHECK_LDAP && p->bytes == 0)
-                e->reason = REASON_MISSING;
+                result->reason = REASON_MISSING;
         else if (kind == CHECK_POP3 && code == CURLE_WEIRD_SERVER_REPLY && p->greeted)
                 /* The POP3 server has sent a valid greeting but rejected the CAPA command. RFC 1939 does not
                  * require CAPA, so the server counts as working. */
-                *e = (struct probe_result){.reason = REASON_OK};
+                *result = (struct probe_result){.reason = REASON_OK};
         else if (p->check->login.path != NULL && (code == CURLE_OK || p->file_bytes == FTP_FILE_SIZE_MAX))
-                evaluate_ftp_file(p, e);
+                evaluate_ftp_file(p, result);
         else if (code == CURLE_WRITE_ERROR)
-                *e = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOMEM};
-        else if (p->error_line[0] != '\0' && (e->reason == REASON_DENIED || e->reason == REASON_BAD_RESPONSE))
-                probe_set_message(e, "%s", p->error_line);
+                *result = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOMEM};
+        else if (p->error_line[0] != '\0' &&
+                 (result->reason == REASON_DENIED || result->reason == REASON_BAD_RESPONSE))
+                probe_set_message(result, "%s", p->error_line);
 }
 
 static void on_transfer_done(void *user, CURL *easy, CURLcode code)

@@ -49,55 +49,55 @@ struct probe {
  * files than the check permits, the lag is the time since the replica was last up to date. Otherwise the lag
  * is the time since the replica last heard from the primary, which may have changed files since then. */
 static void evaluate_replica_lag(const struct check_mirror *c, const struct lag_response *l,
-                                 struct probe_result *e)
+                                 struct probe_result *result)
 {
         bool lacks = l->missing_files > (uint64_t)c->files;
         span lag = span_ms(lacks ? l->behind_ms : l->since_contact_ms);
         char late[DURATION_TEXT_SIZE], maximum[DURATION_TEXT_SIZE];
 
         if (lag.us <= c->behind.us) {
-                e->reason = l->role == LAG_NEW_REPLICA ? REASON_PENDING : REASON_OK;
+                result->reason = l->role == LAG_NEW_REPLICA ? REASON_PENDING : REASON_OK;
                 if (l->missing_files > 0)
-                        probe_set_message(e, "%" PRIu64 " files are missing", l->missing_files);
+                        probe_set_message(result, "%" PRIu64 " files are missing", l->missing_files);
                 return;
         }
-        e->reason = REASON_THRESHOLD;
+        result->reason = REASON_THRESHOLD;
         /* Round to seconds, so that the message changes less often. */
         duration_format(span_s(lag.us / 1000000), late);
         duration_format(c->behind, maximum);
         if (lacks)
                 probe_set_message(
-                        e,
+                        result,
                         "%" PRIu64
                         " files have been missing from the checked server's copy for %s, but the limit is %s (setting 'behind')",
                         l->missing_files, late, maximum);
         else
                 probe_set_message(
-                        e,
+                        result,
                         "the checked replica has had no contact with the active node for %s, but the limit is %s (setting 'behind')",
                         late, maximum);
 }
 
-static void evaluate_response(const struct check_mirror *c, const char *line, struct probe_result *e)
+static void evaluate_response(const struct check_mirror *c, const char *line, struct probe_result *result)
 {
         struct lag_response l;
 
         if (!lag_parse_response(line, &l)) {
-                e->reason = REASON_BAD_RESPONSE;
+                result->reason = REASON_BAD_RESPONSE;
                 return;
         }
         switch (l.role) {
-        case LAG_PRIMARY: e->reason = REASON_OK; break;
+        case LAG_PRIMARY: result->reason = REASON_OK; break;
         case LAG_REPLICA:
-        case LAG_NEW_REPLICA: evaluate_replica_lag(c, &l, e); break;
+        case LAG_NEW_REPLICA: evaluate_replica_lag(c, &l, result); break;
         case LAG_NO_REPLICA:
-                e->reason = REASON_MISSING;
-                probe_set_message(e, "the checked server has no complete copy of %s", c->path);
+                result->reason = REASON_MISSING;
+                probe_set_message(result, "the checked server has no complete copy of %s", c->path);
                 break;
         }
 }
 
-static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *e)
+static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *result)
 {
         size_t capacity = sizeof(p->line) - 1 - p->n, more = n < capacity ? n : capacity;
 
@@ -105,12 +105,12 @@ static bool on_response_data(struct probe *p, const char *bytes, size_t n, struc
         p->n += more;
         /* haven-mirror closes the connection without a response if it does not mirror this directory. */
         if (n == 0 && p->n == 0) {
-                e->reason = REASON_MISSING;
-                probe_set_message(e, "haven on the target host does not mirror %s", p->check->path);
+                result->reason = REASON_MISSING;
+                probe_set_message(result, "haven on the target host does not mirror %s", p->check->path);
         } else if (n == 0) {
-                e->reason = REASON_CLOSED;
+                result->reason = REASON_CLOSED;
         } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {
-                evaluate_response(p->check, p->line, e);
+                evaluate_response(p->check, p->line, result);
         } else {
                 return false;
         }

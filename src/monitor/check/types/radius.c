@@ -17,24 +17,24 @@ struct probe {
         struct radius_request request;
 };
 
-static bool on_radius_response(void *user, const uint8_t *bytes, size_t n, struct probe_result *e)
+static bool on_radius_response(void *user, const uint8_t *bytes, size_t n, struct probe_result *result)
 {
         struct probe *p = user;
         char message[RADIUS_REPLY_MESSAGE_SIZE];
 
         switch (radius_parse_response(&p->request, p->check->radius.secret, bytes, n, message)) {
         case RADIUS_ACCEPT:
-                e->reason = REASON_OK;
-                probe_set_message(e, "%s", message);
+                result->reason = REASON_OK;
+                probe_set_message(result, "%s", message);
                 return true;
         case RADIUS_REJECT:
-                e->reason = REASON_DENIED;
-                probe_set_message(e, "%s", message);
+                result->reason = REASON_DENIED;
+                probe_set_message(result, "%s", message);
                 return true;
         case RADIUS_CHALLENGE:
-                e->reason = REASON_DENIED;
+                result->reason = REASON_DENIED;
                 probe_set_message(
-                        e,
+                        result,
                         "the RADIUS server sent an Access-Challenge, which the check does not support; use a test account that needs only a password");
                 return true;
         case RADIUS_BAD_SIGNATURE: p->saw_bad_signature = true; return false;
@@ -43,14 +43,14 @@ static bool on_radius_response(void *user, const uint8_t *bytes, size_t n, struc
         return false;
 }
 
-static void on_request_done(void *user, const struct probe_result *e)
+static void on_request_done(void *user, const struct probe_result *result)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
         void *callback_user = p->user;
 
         free(p);
-        on_done(callback_user, e);
+        on_done(callback_user, result);
 }
 
 static void abort_probe(struct probe *p, struct probe_result *ret_result)

@@ -15,11 +15,11 @@ struct probe {
         struct redis_response_parser answer;
 };
 
-static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *e)
+static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *result)
 {
         if (n == 0)
-                e->reason = REASON_CLOSED;
-        return n == 0 || redis_parse_response(&p->answer, bytes, n, e);
+                result->reason = REASON_CLOSED;
+        return n == 0 || redis_parse_response(&p->answer, bytes, n, result);
 }
 
 static bool send_ping_request(struct probe *p)

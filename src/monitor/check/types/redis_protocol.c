@@ -4,29 +4,30 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool set_probe_result(struct probe_result *e, enum probe_reason reason, const char *message)
+static bool set_probe_result(struct probe_result *result, enum probe_reason reason, const char *message)
 {
-        e->reason = reason;
-        probe_set_message(e, "%.*s", probe_utf8_prefix_length(message, 120), message);
+        result->reason = reason;
+        probe_set_message(result, "%.*s", probe_utf8_prefix_length(message, 120), message);
         return true;
 }
 
 /* Evaluates one line of the Redis response without its CRLF. Returns true if the line decides the check's
- * result, which is then stored in `e`. */
-static bool evaluate_response_line(struct redis_response_parser *a, const char *line, struct probe_result *e)
+ * result, which is then stored in `result`. */
+static bool evaluate_response_line(struct redis_response_parser *a, const char *line,
+                                   struct probe_result *result)
 {
         if (a->awaiting_auth && strcmp(line, "+OK") == 0) {
                 a->awaiting_auth = false;
                 return false;
         }
         if (!a->awaiting_auth && strcmp(line, "+PONG") == 0)
-                return set_probe_result(e, REASON_OK, "");
+                return set_probe_result(result, REASON_OK, "");
         if (line[0] == '-' &&
             (a->awaiting_auth || strncmp(line, "-NOAUTH", 7) == 0 || strncmp(line, "-NOPERM", 7) == 0))
-                return set_probe_result(e, REASON_DENIED, line + 1);
+                return set_probe_result(result, REASON_DENIED, line + 1);
         if (line[0] == '-')
-                return set_probe_result(e, REASON_MISMATCH, line + 1);
-        return set_probe_result(e, REASON_BAD_RESPONSE, "not a Redis response");
+                return set_probe_result(result, REASON_MISMATCH, line + 1);
+        return set_probe_result(result, REASON_BAD_RESPONSE, "not a Redis response");
 }
 
 bool redis_parse_response(struct redis_response_parser *a, const char *bytes, size_t n,

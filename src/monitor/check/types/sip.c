@@ -78,36 +78,37 @@ static size_t format_options_request(const struct probe *p, const struct ip *fro
 
 /* --- The response --- */
 
-/* Evaluates a response, stores the result in `e` and returns true. Returns false if the response must be
+/* Evaluates a response, stores the result in `result` and returns true. Returns false if the response must be
  * ignored, because it is provisional (1xx) or belongs to another request. */
-static bool evaluate_response(const struct probe *p, const struct sip_response *a, struct probe_result *e)
+static bool evaluate_response(const struct probe *p, const struct sip_response *a,
+                              struct probe_result *result)
 {
         if (!a->matches_request || a->status < 200)
                 return false;
         if (status_code_is_accepted(&p->check->sip.status, a->status)) {
-                e->reason = REASON_OK;
-                probe_set_message(e, "%d %s", a->status, a->phrase);
+                result->reason = REASON_OK;
+                probe_set_message(result, "%d %s", a->status, a->phrase);
         } else {
-                e->reason = REASON_BAD_STATUS;
-                e->detail = a->status;
-                probe_set_message(e, "%s", a->phrase);
+                result->reason = REASON_BAD_STATUS;
+                result->detail = a->status;
+                probe_set_message(result, "%s", a->phrase);
         }
         return true;
 }
 
-static void set_bad_response(struct probe_result *e)
+static void set_bad_response(struct probe_result *result)
 {
-        e->reason = REASON_BAD_RESPONSE;
-        probe_set_message(e, "not a SIP response");
+        result->reason = REASON_BAD_RESPONSE;
+        probe_set_message(result, "not a SIP response");
 }
 
-static bool on_packet(void *user, const uint8_t *bytes, size_t n, struct probe_result *e)
+static bool on_packet(void *user, const uint8_t *bytes, size_t n, struct probe_result *result)
 {
         struct sip_response a;
 
         if (sip_parse_response((const char *)bytes, n, ((struct probe *)user)->branch, &a) == 0)
-                return evaluate_response(user, &a, e);
-        set_bad_response(e);
+                return evaluate_response(user, &a, result);
+        set_bad_response(result);
         return true;
 }
 
@@ -122,14 +123,14 @@ static void probe_free(struct probe *p)
         uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
 }
 
-static void finish_probe(void *user, const struct probe_result *e)
+static void finish_probe(void *user, const struct probe_result *result)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
         void *callback_user = p->user;
 
         probe_free(p);
-        on_done(callback_user, e);
+        on_done(callback_user, result);
 }
 
 static void finish_with_errno(struct probe *p, int error, bool connected)
@@ -139,7 +140,7 @@ static void finish_with_errno(struct probe *p, int error, bool connected)
 }
 
 /* Parses the responses that have arrived over TCP. Returns true if one of them decides the result. */
-static bool parse_tcp_responses(struct probe *p, struct probe_result *e)
+static bool parse_tcp_responses(struct probe *p, struct probe_result *result)
 {
         struct sip_response a;
 
@@ -147,13 +148,13 @@ static bool parse_tcp_responses(struct probe *p, struct probe_result *e)
                 int r = p->n ? sip_parse_response(p->bytes, p->n, p->branch, &a) : -EAGAIN;
                 if (r == -EAGAIN)
                         return false;
-                if (r == 0 && evaluate_response(p, &a, e))
+                if (r == 0 && evaluate_response(p, &a, result))
                         return true;
                 /* The response is invalid, provisional (1xx), or for another request. The latter two can be
                  * skipped, but only if the whole body has already arrived. In all other cases the probe
                  * fails. */
                 if (r < 0 || a.size > p->n) {
-                        set_bad_response(e);
+                        set_bad_response(result);
                         return true;
                 }
                 p->n -= a.size;

@@ -214,34 +214,34 @@ static struct trap_state *find_or_add_trap_state(struct trap_shared *traps, cons
         return t;
 }
 
-static void evaluate_last_trap(const struct trap_state *t, instant now, struct probe_result *e)
+static void evaluate_last_trap(const struct trap_state *t, instant now, struct probe_result *result)
 {
         const struct check_trap *c = &t->check->trap;
         span age = span_between(t->received ? t->received_at : t->since, now);
         char text[DURATION_TEXT_SIZE];
 
         if (t->received) {
-                e->trap_at = t->received_at;
-                e->detail = t->status;
+                result->trap_at = t->received_at;
+                result->detail = t->status;
         }
         if (c->within.us > 0 && age.us > c->within.us) {
-                e->reason = REASON_MISSING;
-                probe_set_message(e, "no status report (trap) from the external program within %s",
+                result->reason = REASON_MISSING;
+                probe_set_message(result, "no status report (trap) from the external program within %s",
                                   duration_format(c->within, text));
         } else if (!t->received) {
-                e->reason = REASON_PENDING;
-                probe_set_message(e,
+                result->reason = REASON_PENDING;
+                probe_set_message(result,
                                   "no trap (status report from an external program) has been received yet");
         } else if (t->status == 0 || (c->duration.us > 0 && age.us > c->duration.us)) {
-                e->reason = REASON_OK;
+                result->reason = REASON_OK;
                 probe_set_message(
-                        e, "%s",
+                        result, "%s",
                         t->status == 0
                                 ? t->summary
                                 : "the last reported failure (trap) has expired, because it is older than the setting 'lasts' allows");
         } else {
-                e->reason = REASON_COMMAND_FAILED;
-                probe_set_message(e, "%s", t->summary);
+                result->reason = REASON_COMMAND_FAILED;
+                probe_set_message(result, "%s", t->summary);
         }
 }
 

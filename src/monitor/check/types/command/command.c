@@ -86,13 +86,13 @@ static void probe_free(struct probe *p)
         uv_close((uv_handle_t *)&p->status_poll, on_closed);
 }
 
-static void finish_probe(struct probe *p, const struct probe_result *e)
+static void finish_probe(struct probe *p, const struct probe_result *result)
 {
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
 
         probe_free(p);
-        on_done(user, e);
+        on_done(user, result);
 }
 
 static bool is_sql_check(const struct probe *p)
@@ -112,9 +112,9 @@ static bool is_sql_helper_connected(const struct probe *p)
         return is_sql_check(p) && output_starts_with(&p->stdout_stream, SQL_PROBE_CONNECTED_LINE);
 }
 
-/* Stores the first non-empty line of `text` in `e`, without trailing spaces. Returns false if there is
+/* Stores the first non-empty line of `text` in `result`, without trailing spaces. Returns false if there is
  * none. */
-static bool set_message_from_line(const char *text, struct probe_result *e)
+static bool set_message_from_line(const char *text, struct probe_result *result)
 {
         size_t n;
 
@@ -122,32 +122,33 @@ static bool set_message_from_line(const char *text, struct probe_result *e)
         n = strcspn(text, "\r\n");
         while (n > 0 && text[n - 1] == ' ')
                 n--;
-        probe_set_message(e, "%.*s", (int)n, text);
+        probe_set_message(result, "%.*s", (int)n, text);
         return n > 0;
 }
 
-/* Stores the first line of the command's standard output in `e`, as the message for the operator. If there is
+/* Stores the first line of the command's standard output in `result`, as the message for the operator. If there is
  * no such line, uses standard error instead. That fallback is skipped if the command's output is a load
  * balancing weight, because an error message must not be parsed as a weight. */
-static void set_message_from_output(const struct probe *p, struct probe_result *e)
+static void set_message_from_output(const struct probe *p, struct probe_result *result)
 {
         const char *answer = p->stdout_stream.length == 0 ? "" : p->stdout_stream.text;
         bool weighs = p->check->type == CHECK_COMMAND && p->check->command.weight;
 
-        if (!set_message_from_line(
-                    is_sql_helper_connected(p) ? answer + strlen(SQL_PROBE_CONNECTED_LINE) : answer, e) &&
+        if (!set_message_from_line(is_sql_helper_connected(p) ? answer + strlen(SQL_PROBE_CONNECTED_LINE)
+                                                              : answer,
+                                   result) &&
             !weighs && p->stderr_stream.length > 0)
-                set_message_from_line(p->stderr_stream.text, e);
+                set_message_from_line(p->stderr_stream.text, result);
 }
 
 /* Converts the exit status of a Nagios plugin to a reason code
  * (https://www.monitoring-plugins.org/doc/guidelines.html). Status 1 is a warning. Status 3 means that the
  * plugin itself has failed, not the service. */
-static enum probe_reason reason_from_nagios_status(const struct check_command *k, int status)
+static enum probe_reason reason_from_nagios_status(const struct check_command *command, int status)
 {
         switch (status) {
         case 0: return REASON_OK;
-        case 1: return k->warning == WARNING_IS_SUCCESS ? REASON_OK : REASON_THRESHOLD;
+        case 1: return command->warning == WARNING_IS_SUCCESS ? REASON_OK : REASON_THRESHOLD;
         case 3: return REASON_LOCAL_ERROR;
         default: return REASON_COMMAND_FAILED;
         }
@@ -188,20 +189,21 @@ static enum probe_reason reason_from_exit_status(const struct config_check *c, i
         return status == 0 ? REASON_OK : REASON_COMMAND_FAILED;
 }
 
-static void evaluate_exit_status(struct probe *p, int status, struct probe_result *e)
+static void evaluate_exit_status(struct probe *p, int status, struct probe_result *result)
 {
         const struct config_check *c = p->check;
 
         if (WIFSIGNALED(status)) {
-                e->reason = REASON_KILLED;
-                e->detail = WTERMSIG(status);
+                result->reason = REASON_KILLED;
+                result->detail = WTERMSIG(status);
         } else {
-                e->reason = reason_from_exit_status(c, WEXITSTATUS(status));
-                e->detail = e->reason == REASON_COMMAND_FAILED ? WEXITSTATUS(status) : 0;
+                result->reason = reason_from_exit_status(c, WEXITSTATUS(status));
+                result->detail = result->reason == REASON_COMMAND_FAILED ? WEXITSTATUS(status) : 0;
         }
-        set_message_from_output(p, e);
+        set_message_from_output(p, result);
         if (p->history != NULL)
-                command_history_add(p->history, c, e->reason == REASON_OK, e->message, p->stdout_stream.text);
+                command_history_add(p->history, c, result->reason == REASON_OK, result->message,
+                                    p->stdout_stream.text);
 }
 
 /* --- Reading the output --- */
@@ -278,14 +280,14 @@ static void on_output(uv_poll_t *poll, int status, int events)
 
 /* Explains why a script could not be executed: it has no #! line (a shell would still run it), or its
  * interpreter is missing. The errno alone is misleading in both cases. */
-static void explain_exec_failure(const struct probe *p, struct probe_result *e)
+static void explain_exec_failure(const struct probe *p, struct probe_result *result)
 {
         char **argv = p->check->type == CHECK_COMMAND ? p->check->command.argv : NULL;
 
-        if (e->detail == ENOEXEC)
-                probe_set_message(e, "the script has no interpreter line such as #!/bin/sh");
-        else if (e->detail == ENOENT && argv && access(argv[0], F_OK) == 0)
-                probe_set_message(e, "the script exists, but the interpreter in its #! line does not");
+        if (result->detail == ENOEXEC)
+                probe_set_message(result, "the script has no interpreter line such as #!/bin/sh");
+        else if (result->detail == ENOENT && argv && access(argv[0], F_OK) == 0)
+                probe_set_message(result, "the script exists, but the interpreter in its #! line does not");
 }
 
 static void on_command_status(uv_poll_t *poll, int poll_status, int events)

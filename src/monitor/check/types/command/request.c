@@ -30,8 +30,8 @@ static const char *get_basename(const char *path)
 static void append_mon_environment(struct command_request_buffer *r, const struct config_check *c,
                                    const struct command_history *history)
 {
-        const struct check_command *k = &c->command;
-        const char *program = get_basename(k->argv[0]);
+        const struct check_command *command = &c->command;
+        const char *program = get_basename(command->argv[0]);
         char text[320];
 
         append_string(r, &r->header.env_count, "MON_STATEDIR=/var/lib/mon");
@@ -39,7 +39,7 @@ static void append_mon_environment(struct command_request_buffer *r, const struc
         append_string(r, &r->header.env_count, "MON_CFBASEDIR=/etc/mon");
         append_string(r, &r->header.env_count, "MON_DESCRIPTION=");
         append_string(r, &r->header.env_count, "MON_DEPEND_STATUS=");
-        snprintf(text, sizeof(text), "MON_GROUP=%s", k->hosts == NULL ? "" : k->hosts[0]);
+        snprintf(text, sizeof(text), "MON_GROUP=%s", command->hosts == NULL ? "" : command->hosts[0]);
         append_string(r, &r->header.env_count, text);
         snprintf(text, sizeof(text), "MON_SERVICE=%.*s", (int)strcspn(program, "."), program);
         append_string(r, &r->header.env_count, text);
@@ -47,11 +47,11 @@ static void append_mon_environment(struct command_request_buffer *r, const struc
                 append_string(r, &r->header.env_count, command_history_env_var(history, c, i));
 }
 
-static bool is_variable_configured(const struct check_command *k, const char *setting)
+static bool is_variable_configured(const struct check_command *command, const char *setting)
 {
         size_t n = strcspn(setting, "=") + 1;
 
-        for (char **e = k->environment; e != NULL && *e != NULL; e++)
+        for (char **e = command->environment; e != NULL && *e != NULL; e++)
                 if (strncmp(*e, setting, n) == 0)
                         return true;
         return false;
@@ -60,14 +60,14 @@ static bool is_variable_configured(const struct check_command *k, const char *se
 /* Removes a default environment variable from the request if the check's configuration sets the same
  * variable. The defaults begin at offset `from`. Duplicates must be avoided, because programs differ in which
  * value they use. */
-static void drop_overridden_variables(struct command_request_buffer *r, const struct check_command *k,
+static void drop_overridden_variables(struct command_request_buffer *r, const struct check_command *command,
                                       size_t from)
 {
         size_t to = from;
 
         for (size_t at = from; at < r->used;) {
                 size_t n = strlen(r->bytes + at) + 1;
-                if (is_variable_configured(k, r->bytes + at)) {
+                if (is_variable_configured(command, r->bytes + at)) {
                         r->header.env_count--;
                 } else {
                         memmove(r->bytes + to, r->bytes + at, n);
@@ -81,24 +81,24 @@ static void drop_overridden_variables(struct command_request_buffer *r, const st
 static void append_user_command(struct command_request_buffer *r, const struct config_check *c,
                                 const struct command_history *history)
 {
-        const struct check_command *k = &c->command;
+        const struct check_command *command = &c->command;
         size_t settings;
 
-        if (k->user != NULL)
-                append_string(r, &r->header.user_count, k->user);
-        for (char **a = k->argv; *a != NULL; a++)
+        if (command->user != NULL)
+                append_string(r, &r->header.user_count, command->user);
+        for (char **a = command->argv; *a != NULL; a++)
                 append_string(r, &r->header.argument_count, *a);
-        for (char **h = k->hosts; h != NULL && *h != NULL; h++)
+        for (char **h = command->hosts; h != NULL && *h != NULL; h++)
                 append_string(r, &r->header.argument_count, *h);
         settings = r->used;
         append_string(r, &r->header.env_count, CHILD_PATH_VARIABLE);
         append_string(r, &r->header.env_count, "LANG=C");
-        if (k->style == COMMAND_MON)
+        if (command->style == COMMAND_MON)
                 append_mon_environment(r, c, history);
         if (r->used > sizeof(r->bytes))
                 return;
-        drop_overridden_variables(r, k, settings);
-        for (char **e = k->environment; e != NULL && *e != NULL; e++)
+        drop_overridden_variables(r, command, settings);
+        for (char **e = command->environment; e != NULL && *e != NULL; e++)
                 append_string(r, &r->header.env_count, *e);
 }
 

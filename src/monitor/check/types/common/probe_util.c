@@ -12,15 +12,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-void probe_set_message(struct probe_result *e, const char *format, ...)
+void probe_set_message(struct probe_result *result, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(e->message, sizeof(e->message), format, args);
+        vsnprintf(result->message, sizeof(result->message), format, args);
         va_end(args);
-        text_trim_partial_utf8(e->message);
-        text_sanitize(e->message);
+        text_trim_partial_utf8(result->message);
+        text_sanitize(result->message);
 }
 
 static int bind_source_address(int fd, const struct ip *source)
@@ -64,16 +64,17 @@ int probe_connect_unix(const char *path)
 
 /* A missing socket counts as a refused connection, because it is the usual sign that nothing is listening, and
  * because that reason is tolerated while a group starts. */
-void probe_set_unix_error(struct probe_result *e, int error)
+void probe_set_unix_error(struct probe_result *result, int error)
 {
-        *e = (struct probe_result){.reason = reason_from_errno(error, false), .detail = error};
+        *result = (struct probe_result){.reason = reason_from_errno(error, false), .detail = error};
         if (error == ENOENT || error == ENOTDIR) {
-                e->reason = REASON_REFUSED;
-                probe_set_message(e, "the socket does not exist");
+                result->reason = REASON_REFUSED;
+                probe_set_message(result, "the socket does not exist");
         } else if (error == EAGAIN) {
-                e->reason = REASON_REFUSED;
-                probe_set_message(e, "the server's queue of connections is full");
+                result->reason = REASON_REFUSED;
+                probe_set_message(result, "the server's queue of connections is full");
         } else if (error == EACCES) {
-                probe_set_message(e, "give the checker user (haven, or else nobody) access to the socket");
+                probe_set_message(result,
+                                  "give the checker user (haven, or else nobody) access to the socket");
         }
 }

@@ -15,23 +15,23 @@ struct tcp_request {
 
 /* Starts connecting. The caller must have set `poller`, `on_done` and `user`. Returns 0 or a negative errno.
  * On error, the caller still owns the probe. */
-int tcp_request_connect(struct tcp_request *c, const struct ip *ip, uint16_t port, const struct ip *source,
-                        poller_ready_fn *on_ready);
+int tcp_request_connect(struct tcp_request *request, const struct ip *ip, uint16_t port,
+                        const struct ip *source, poller_ready_fn *on_ready);
 /* Sends the request. Call this from the first call of `on_ready`. The request must be small enough to fit
  * into the buffer of a new socket. Returns false if the connection has failed; the probe has then been ended
  * and freed. */
-bool tcp_request_send(struct tcp_request *c, const void *question, size_t n);
+bool tcp_request_send(struct tcp_request *request, const void *question, size_t n);
 
 /* Processes the next part of a short response. `n` is 0 if the server has closed the connection. Returns true
  * if the probe is complete, with the result in `result`. */
 typedef bool tcp_response_fn(struct probe *p, const char *bytes, size_t n, struct probe_result *result);
 /* Reads until the socket would block or the probe has ended. */
-void tcp_request_read_response(struct tcp_request *c, tcp_response_fn *take);
+void tcp_request_read_response(struct tcp_request *request, tcp_response_fn *take);
 
-/* tcp_request_finish() ends the probe with the result `e`, and tcp_request_fail() ends it with a socket
+/* tcp_request_finish() ends the probe with the result `result`, and tcp_request_fail() ends it with a socket
  * error. Both functions free the probe and then call `on_done`. */
-void tcp_request_finish(struct tcp_request *c, const struct probe_result *e);
-void tcp_request_fail(struct tcp_request *c, int error); /* `error` is a positive errno. */
+void tcp_request_finish(struct tcp_request *request, const struct probe_result *result);
+void tcp_request_fail(struct tcp_request *request, int error); /* `error` is a positive errno. */
 
 /* Implementations of `abort` and `is_connecting` for struct probe_ops. */
 void tcp_request_abort(struct probe *p, struct probe_result *ret_result);

@@ -30,13 +30,13 @@ void tls_session_abort(struct probe *p, struct probe_result *ret_result)
         probe_free(p);
 }
 
-void tls_session_finish(struct probe *p, const struct probe_result *e)
+void tls_session_finish(struct probe *p, const struct probe_result *result)
 {
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
 
         probe_free(p);
-        on_done(user, e);
+        on_done(user, result);
 }
 
 /* Formats an expiry date as "in 12 days (2026-12-03)". */
@@ -51,51 +51,51 @@ static void format_expiry_date(const ASN1_TIME *end, int days, char *text, size_
 }
 
 static void check_certificate_validity(const struct probe *p, X509 *certificate, int min_days, bool verify,
-                                       struct probe_result *e)
+                                       struct probe_result *result)
 {
         long verified = SSL_get_verify_result(p->ssl);
         int days = 0, seconds = 0;
         char end[64];
 
-        e->reason = REASON_CERTIFICATE;
+        result->reason = REASON_CERTIFICATE;
         if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0) {
-                probe_set_message(e, "it is not valid yet");
+                probe_set_message(result, "it is not valid yet");
                 return;
         }
         if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) != 1) {
-                probe_set_message(e, "its expiry date cannot be read");
+                probe_set_message(result, "its expiry date cannot be read");
                 return;
         }
         if (days < 0 || seconds < 0) {
-                probe_set_message(e, "it expired %d days ago", -days);
+                probe_set_message(result, "it expired %d days ago", -days);
                 return;
         }
         if (verify && verified != X509_V_OK) {
-                probe_set_message(e, "%s", X509_verify_cert_error_string(verified));
+                probe_set_message(result, "%s", X509_verify_cert_error_string(verified));
                 return;
         }
         format_expiry_date(X509_get0_notAfter(certificate), days, end, sizeof(end));
         if (days < min_days) {
-                e->reason = REASON_THRESHOLD;
+                result->reason = REASON_THRESHOLD;
                 probe_set_message(
-                        e,
+                        result,
                         "the certificate expires %s, but at least %d days of remaining validity are required",
                         end, min_days);
                 return;
         }
-        e->reason = REASON_OK;
-        probe_set_message(e, "the certificate expires %s", end);
+        result->reason = REASON_OK;
+        probe_set_message(result, "the certificate expires %s", end);
 }
 
-void tls_session_check_certificate(const struct probe *p, int days, bool verify, struct probe_result *e)
+void tls_session_check_certificate(const struct probe *p, int days, bool verify, struct probe_result *result)
 {
         X509 *certificate = SSL_get1_peer_certificate(p->ssl);
 
-        e->reason = REASON_CERTIFICATE;
+        result->reason = REASON_CERTIFICATE;
         if (certificate == NULL)
-                probe_set_message(e, "the server sent no certificate");
+                probe_set_message(result, "the server sent no certificate");
         else
-                check_certificate_validity(p, certificate, days, verify, e);
+                check_certificate_validity(p, certificate, days, verify, result);
         X509_free(certificate);
 }
 

@@ -41,11 +41,11 @@ void tls_session_free_context(void *shared);
 void tls_session_abort(struct probe *p, struct probe_result *ret_result);
 bool tls_session_is_connecting(const struct probe *p);
 
-/* Frees the probe and reports the result `e`. */
-void tls_session_finish(struct probe *p, const struct probe_result *e);
+/* Frees the probe and reports the result `result`. */
+void tls_session_finish(struct probe *p, const struct probe_result *result);
 /* Frees the probe and reports an OpenSSL failure as its result. `error` comes from SSL_get_error(). */
 void tls_session_fail(struct probe *p, int error);
-/* Evaluates the server's certificate and stores the result in `e`, without ending the probe. The certificate
+/* Evaluates the server's certificate and stores the result in `result`, without ending the probe. The certificate
  * must remain valid for at least `days` days. If `verify` is set, it must also be trusted and match the name.
- * On success, the message in `e` gives the expiry date. */
-void tls_session_check_certificate(const struct probe *p, int days, bool verify, struct probe_result *e);
+ * On success, the message in `result` gives the expiry date. */
+void tls_session_check_certificate(const struct probe *p, int days, bool verify, struct probe_result *result);

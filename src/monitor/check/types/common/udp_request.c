@@ -26,79 +26,80 @@ struct udp_request {
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct udp_request *q = handle->data;
+        struct udp_request *request = handle->data;
 
-        if (--q->open_handle_count == 0)
-                free(q);
+        if (--request->open_handle_count == 0)
+                free(request);
 }
 
-void udp_request_free(struct udp_request *q)
+void udp_request_free(struct udp_request *request)
 {
-        uv_poll_stop(&q->poll);
-        close(q->fd);
-        uv_close((uv_handle_t *)&q->poll, on_closed);
-        uv_close((uv_handle_t *)&q->timer, on_closed);
+        uv_poll_stop(&request->poll);
+        close(request->fd);
+        uv_close((uv_handle_t *)&request->poll, on_closed);
+        uv_close((uv_handle_t *)&request->timer, on_closed);
 }
 
-static void finish_request(struct udp_request *q, const struct probe_result *e)
+static void finish_request(struct udp_request *request, const struct probe_result *result)
 {
-        probe_done_fn *on_done = q->setup.on_done;
-        void *user = q->setup.user;
+        probe_done_fn *on_done = request->setup.on_done;
+        void *user = request->setup.user;
 
-        udp_request_free(q);
-        on_done(user, e);
+        udp_request_free(request);
+        on_done(user, result);
 }
 
-static void finish_with_errno(struct udp_request *q, int error)
+static void finish_with_errno(struct udp_request *request, int error)
 {
-        finish_request(q, &(struct probe_result){.reason = reason_from_errno(error, false), .detail = error});
+        finish_request(request,
+                       &(struct probe_result){.reason = reason_from_errno(error, false), .detail = error});
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct udp_request *q = poll->data;
+        struct udp_request *request = poll->data;
         uint8_t bytes[UDP_REQUEST_SIZE_MAX];
         struct probe_result e = {0};
-        ssize_t n = recv(q->fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+        ssize_t n = recv(request->fd, bytes, sizeof(bytes), MSG_DONTWAIT);
 
         if (n == -1 && errno != EAGAIN && errno != EINTR)
-                finish_with_errno(q, errno);
-        else if (n >= 0 && q->setup.on_response(q->setup.user, bytes, (size_t)n, &e))
-                finish_request(q, &e);
+                finish_with_errno(request, errno);
+        else if (n >= 0 && request->setup.on_response(request->setup.user, bytes, (size_t)n, &e))
+                finish_request(request, &e);
 }
 
 static void on_send_timer(uv_timer_t *timer)
 {
-        struct udp_request *q = timer->data;
+        struct udp_request *request = timer->data;
 
-        if (send(q->fd, q->bytes, q->n, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 && errno != EAGAIN &&
-            errno != EINTR) {
-                finish_with_errno(q, errno);
+        if (send(request->fd, request->bytes, request->n, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 &&
+            errno != EAGAIN && errno != EINTR) {
+                finish_with_errno(request, errno);
                 return;
         }
-        uv_timer_start(timer, on_send_timer, q->retransmit_ms, 0);
-        q->retransmit_ms =
-                2 * q->retransmit_ms < RETRANSMIT_MAX_MS ? 2 * q->retransmit_ms : RETRANSMIT_MAX_MS;
+        uv_timer_start(timer, on_send_timer, request->retransmit_ms, 0);
+        request->retransmit_ms = 2 * request->retransmit_ms < RETRANSMIT_MAX_MS ? 2 * request->retransmit_ms
+                                                                                : RETRANSMIT_MAX_MS;
 }
 
-void udp_request_send(struct udp_request *q, const void *bytes, size_t n)
+void udp_request_send(struct udp_request *request, const void *bytes, size_t n)
 {
-        assert(n <= sizeof(q->bytes));
-        memcpy(q->bytes, bytes, n);
-        q->n = n;
-        q->retransmit_ms = RETRANSMIT_INITIAL_MS;
-        uv_poll_start(&q->poll, UV_READABLE, on_readable);
+        assert(n <= sizeof(request->bytes));
+        memcpy(request->bytes, bytes, n);
+        request->n = n;
+        request->retransmit_ms = RETRANSMIT_INITIAL_MS;
+        uv_poll_start(&request->poll, UV_READABLE, on_readable);
         /* Send from a timer instead of directly, so that a send error cannot call `on_done` before this
          * function has returned. */
-        uv_timer_start(&q->timer, on_send_timer, 0, 0);
+        uv_timer_start(&request->timer, on_send_timer, 0, 0);
 }
 
-int udp_request_local_address(const struct udp_request *q, struct ip *ret_ip, uint16_t *ret_port)
+int udp_request_local_address(const struct udp_request *request, struct ip *ret_ip, uint16_t *ret_port)
 {
         struct sockaddr_storage own = {0};
         socklen_t size = sizeof(own);
 
-        if (getsockname(q->fd, (struct sockaddr *)&own, &size) == -1)
+        if (getsockname(request->fd, (struct sockaddr *)&own, &size) == -1)
                 return -errno;
         *ret_ip = (struct ip){0};
         *ret_port = ip_from_sockaddr((struct sockaddr *)&own, ret_ip);
@@ -126,23 +127,23 @@ static int open_connected_socket(const struct config_check *c)
 
 int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, struct udp_request **ret_question)
 {
-        struct udp_request *q = calloc(1, sizeof(*q));
+        struct udp_request *request = calloc(1, sizeof(*request));
         int r;
 
-        if (q == NULL)
+        if (request == NULL)
                 return -ENOMEM;
-        q->setup = *setup;
-        q->fd = open_connected_socket(setup->check);
-        r = q->fd < 0 ? q->fd : uv_poll_init(loop, &q->poll, q->fd);
+        request->setup = *setup;
+        request->fd = open_connected_socket(setup->check);
+        r = request->fd < 0 ? request->fd : uv_poll_init(loop, &request->poll, request->fd);
         if (r != 0) {
-                if (q->fd >= 0)
-                        close(q->fd);
-                free(q);
+                if (request->fd >= 0)
+                        close(request->fd);
+                free(request);
                 return r;
         }
-        uv_timer_init(loop, &q->timer);
-        q->open_handle_count = 2;
-        q->poll.data = q->timer.data = q;
-        *ret_question = q;
+        uv_timer_init(loop, &request->timer);
+        request->open_handle_count = 2;
+        request->poll.data = request->timer.data = request;
+        *ret_question = request;
         return 0;
 }

@@ -27,8 +27,8 @@ struct udp_request_setup {
 int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup,
                     struct udp_request **ret_question);
 /* Gets the local address and port of the socket. Returns 0 or a negative errno. */
-int udp_request_local_address(const struct udp_request *q, struct ip *ret_ip, uint16_t *ret_port);
+int udp_request_local_address(const struct udp_request *request, struct ip *ret_ip, uint16_t *ret_port);
 /* Copies the request and starts sending it. */
-void udp_request_send(struct udp_request *q, const void *bytes, size_t n);
+void udp_request_send(struct udp_request *request, const void *bytes, size_t n);
 /* Cancels the request without calling `on_done`. */
-void udp_request_free(struct udp_request *q);
+void udp_request_free(struct udp_request *request);

@@ -134,10 +134,10 @@ static enum http_event parse_response_bytes(struct probe *p, struct http_bytes i
 
 /* --- The connection --- */
 
-static void finish_probe(struct probe *p, const struct probe_result *e)
+static void finish_probe(struct probe *p, const struct probe_result *result)
 {
         free(p->body);
-        tcp_request_finish(&p->connection, e);
+        tcp_request_finish(&p->connection, result);
 }
 
 /* Passes received bytes to the parser. Returns false if the probe has ended and was freed. */

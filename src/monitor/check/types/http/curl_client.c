@@ -91,18 +91,19 @@ static void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct
                           text);
 }
 
-static void check_response_against_settings(struct probe *p, struct probe_result *e)
+static void check_response_against_settings(struct probe *p, struct probe_result *result)
 {
         long status = 0, version = 0;
 
         curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(p->easy, CURLINFO_HTTP_VERSION, &version);
-        http_evaluate_response(p->check, (int)status, p->body, p->body_bytes, e);
-        if (e->reason == REASON_OK && p->digest != NULL)
-                http_digest_verify(p->digest, p->check->digest, e);
-        if (e->reason == REASON_OK && p->check->version == HTTP_VERSION_2 && version != CURL_HTTP_VERSION_2) {
-                e->reason = REASON_MISMATCH;
-                probe_set_message(e, "the server did not use HTTP/2");
+        http_evaluate_response(p->check, (int)status, p->body, p->body_bytes, result);
+        if (result->reason == REASON_OK && p->digest != NULL)
+                http_digest_verify(p->digest, p->check->digest, result);
+        if (result->reason == REASON_OK && p->check->version == HTTP_VERSION_2 &&
+            version != CURL_HTTP_VERSION_2) {
+                result->reason = REASON_MISMATCH;
+                probe_set_message(result, "the server did not use HTTP/2");
         }
 }
 

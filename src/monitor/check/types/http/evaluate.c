@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void describe_expected_status(const struct status_ranges *good, struct probe_result *e)
+static void describe_expected_status(const struct status_ranges *good, struct probe_result *result)
 {
         char text[PROBE_MESSAGE_SIZE] = "expected";
         size_t n = strlen(text);
@@ -17,7 +17,7 @@ static void describe_expected_status(const struct status_ranges *good, struct pr
                 n += (size_t)snprintf(text + n, sizeof(text) - n,
                                       good->range[i].from == good->range[i].to ? " %u" : " %u-%u",
                                       good->range[i].from, good->range[i].to);
-        probe_set_message(e, "%s", text);
+        probe_set_message(result, "%s", text);
 }
 
 void http_evaluate_response(const struct check_http *check, int status, const char *body, size_t body_size,
