@@ -8,7 +8,6 @@
 #include "state/paths.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <fts.h>
 #include <limits.h>
 #include <signal.h>

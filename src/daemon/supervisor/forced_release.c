@@ -3,7 +3,6 @@
 #include "daemon/supervisor/supervisor.h"
 
 #include "base/duration.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/system/proc.h"

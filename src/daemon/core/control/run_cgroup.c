@@ -8,7 +8,6 @@
 #include "resource/engine/exec/cgroup.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>

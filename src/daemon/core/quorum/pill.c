@@ -10,7 +10,6 @@
 #include "daemon/core/quorum/quorum.h"
 #include "quorum/pill/format.h"
 
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
