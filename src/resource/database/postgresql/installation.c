@@ -3,7 +3,9 @@
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -20,6 +22,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#define ORPHAN_GRACE_MS    5000
 #define DEBIAN_DATA_ROOT   "/var/lib/postgresql/"
 #define FIRST_USER_OID     16384 /* Only initdb assigns smaller OIDs. */
 #define PROGRAM_TIMEOUT_MS 5000
@@ -348,7 +351,23 @@ void pg_read_pid_file(struct data_context *d)
                 *r = was; /* The PID file is missing or unreadable, but the process has not exited. */
         } else if (was.pid != 0 || was.has_orphans || pid > 0) {
                 r->has_orphans = has_server_process(data);
+                if (r->has_orphans && pid >= 0)
+                        r->orphaned_at = was.orphaned_at ? was.orphaned_at : data_now_ms();
         }
         if (r->pid == 0)
                 watch_server_exit(d, 0);
+}
+
+void pg_kill_lingering_orphans(struct data_context *d)
+{
+        uint64_t since = pg_get_engine(d)->postmaster.orphaned_at;
+        char data[PATH_MAX];
+
+        if (since == 0 || data_now_ms() < since + ORPHAN_GRACE_MS || data_job_is_running(d) ||
+            realpath(d->settings.data, data) == NULL)
+                return;
+        auto_closedir DIR *proc = opendir("/proc");
+        for (pid_t pid; (pid = proc_next_pid(proc));)
+                if (is_server_process(pid, data))
+                        kill(pid, SIGKILL);
 }

@@ -63,6 +63,7 @@ struct pg_control_data {
 struct pg_postmaster {
         pid_t pid;               /* 0 if no server is running on this directory. */
         bool has_orphans;        /* The postmaster has exited, but some of its children have not. */
+        uint64_t orphaned_at;    /* When that was first seen; 0 while a single-user server has the data. */
         uint64_t stopping_since; /* When the PID file was first seen to report a shutdown, or 0. */
         uint16_t port;
         char socket_dir[DATA_PATH_SIZE]; /* Directory of the Unix socket. */
@@ -325,6 +326,9 @@ void pg_find_installation(struct data_context *d);
 bool pg_check_program_version(struct data_context *d);
 void pg_control_read(struct data_context *d);
 void pg_read_pid_file(struct data_context *d);
+/* Kills the children that have outlived their postmaster by several seconds. A busy or hung child does not notice that
+ * exit, and keeps the next server from starting. */
+void pg_kill_lingering_orphans(struct data_context *d);
 /* Returns the major version in PG_VERSION, or 0 if there is no data. */
 int pg_data_version(const struct data_context *d);
 bool pg_has_data(const struct data_context *d);

@@ -356,6 +356,7 @@ enum data_step_result pg_start_standby(struct data_context *d)
                 d->settings.start_timeout == 0 ? START_TIMEOUT_MS : d->settings.start_timeout * 1000ULL;
 
         if (pg->postmaster.has_orphans) {
+                pg_kill_lingering_orphans(d);
                 data_set_status(
                         d,
                         "waiting for the processes of the previous PostgreSQL server on this node to exit");
@@ -441,6 +442,7 @@ enum data_step_result pg_stop_server(struct data_context *d)
                 pg->started_at = pg->checkpoint_started_at = 0;
                 return DATA_STEP_DONE;
         }
+        pg_kill_lingering_orphans(d);
         if (pid == 0 || (pg->stopping_pid != pid && checkpoint_before_stop(d)))
                 return DATA_STEP_PENDING;
         if (pg->stopping_pid != pid)

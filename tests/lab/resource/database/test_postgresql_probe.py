@@ -1,5 +1,6 @@
 """The probe for a hung PostgreSQL server does not depend on what other sessions and the database's owner do."""
 import os
+import signal
 import subprocess
 import time
 
@@ -80,6 +81,15 @@ def test_a_closed_database_and_a_removed_socket_are_no_failure(group):
     assert_next_probes_pass()
     os.remove("%s/sockets/.s.PGSQL.%d" % (g.place, alpha.port))
     assert_next_probes_pass()
+
+
+def test_hung_children_of_a_killed_postmaster_do_not_prevent_a_start(group):
+    _, beta = group("alpha", "beta").first("alpha")
+    postmaster = beta.server()
+    [(child,)] = beta.ask("select pid from pg_stat_activity where backend_type = 'checkpointer'")
+    os.kill(child, signal.SIGSTOP)
+    os.kill(postmaster, signal.SIGKILL)
+    wait_for(lambda: beta.server() not in (None, 0, postmaster), WAIT, beta.story, 0.1)
 
 
 def has_checkpointed_since_promotion(node):
