@@ -31,6 +31,7 @@ exit 0
 class Subject:
     name = title = ""
     engine, program, settings = "postgresql", "postgres", SETTINGS
+    table = "speed"
     faults = True  # whether anything happens when machines or servers die
 
     @classmethod
@@ -77,6 +78,11 @@ class Subject:
         done = machine.run(POSTGRESQL + "/pgbench", "-n", "-f", script, "-c", clients, "-j", 1, "-T", PGBENCH_SECONDS, "-h",
                            self.address, "-U", "postgres", "postgres", timeout=PGBENCH_SECONDS + 60)
         return float(re.search(r"tps = ([0-9.]+)", done.stdout).group(1))
+
+    def wait_applied(self):
+        """Waits until the replica has the rows of commit_rate(), and checks that commits still wait for it."""
+        wait_for(lambda: len({self.sql(m, "select count(*) from " + self.table) for m in self.nodes}) == 1, 120, "the replica catches up")
+        assert self.whole(), self.log()
 
     def wait_whole(self, timeout=120):
         wait_for(self.whole, timeout, lambda: "%s: one written, the other confirming\n%s" % (self.name, self.log()), 0.2)
@@ -207,7 +213,7 @@ class ByHand(Subject):
 class MariaDB(Subject):
     """Replaces the PostgreSQL queries of a subject."""
     engine, program, settings = "mariadb", "mariadbd", {}
-    user = ""
+    user, table = "", "haven_rows.speed"
 
     def sql(self, machine, text):
         return machine.run("mariadb", "--no-defaults", "--connect-timeout=2", "-N", "-B", "-h", machine.address["front"], "-u", self.user,
