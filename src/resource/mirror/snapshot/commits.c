@@ -59,7 +59,7 @@ struct commit_watch *commit_watch_new(int dir, const char *name, struct sqlitedb
         *w = (struct commit_watch){.changed = changed, .sidecar = {-1, -1, -1}};
         text_copy(w->name, sizeof(w->name), name);
         w->events = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK,
-                                  O_RDONLY | O_NONBLOCK | O_LARGEFILE | O_CLOEXEC);
+                                  O_NONBLOCK | O_LARGEFILE | O_CLOEXEC /* read-only */);
         if (fanotify_mark(w->events, FAN_MARK_ADD, FAN_CLOSE_WRITE | FAN_EVENT_ON_CHILD, dir, ".") == -1)
                 cleanup_close(&w->events);
         return w;
@@ -129,7 +129,7 @@ static void note_log_ctime(struct commit_watch *w, int fd)
 
 static bool describes_wal(const struct wal_index *index, const uint8_t *header)
 {
-        return index && memcmp(index->salt, header + 16, sizeof(index->salt)) == 0;
+        return memcmp(index->salt, header + 16, sizeof(index->salt)) == 0;
 }
 
 static void read_new_frames(struct commit_watch *w, const struct wal_index *index)
@@ -137,7 +137,7 @@ static void read_new_frames(struct commit_watch *w, const struct wal_index *inde
         uint32_t before = w->wal.commits;
 
         (void)sqlitedb_read_wal(w->sidecar[SIDECAR_WAL], &w->wal,
-                                describes_wal(index, w->wal.header) ? index->frames : UINT32_MAX,
+                                index && describes_wal(index, w->wal.header) ? index->frames : UINT32_MAX,
                                 mark_wal_page, w->changed);
         w->seen += w->wal.commits - before;
         if (w->wal.commits > 0)

@@ -501,7 +501,7 @@ static void random_transactions_arrive_exactly(void **state)
                                             GROWING_COMMIT,
                                             REOPEN,
                                             "DELETE FROM big WHERE rowid = (SELECT min(rowid) FROM big)\n",
-                                            "BEGIN\n" GROWING_COMMIT "UPDATE t SET n = 0\nROLLBACK\n",
+                                            ("BEGIN\n" GROWING_COMMIT "UPDATE t SET n = 0\nROLLBACK\n"),
                                             "PRAGMA wal_checkpoint(TRUNCATE)\n",
                                             "PRAGMA incremental_vacuum\n"};
         const char *chosen = getenv("HAVEN_SEED");
