@@ -20,9 +20,9 @@ group web {
 A *mirror* section replicates a directory asynchronously. Applications write on the primary, the node that runs the group, and not even
 _fsync_(2) waits for a replica. When the primary fails, a replica takes over with its copy. No shared disk or fencing is required.
 
-Each file is replaced atomically on a replica, except that appends and changes of attributes are applied in place. Permissions, owners,
-timestamps, links, ACLs and user extended attributes are replicated with the file. Changes that span several files are not atomic, so a
-mirror cannot replicate a database other than SQLite; see *haven-databases*(5).
+Each file is replaced atomically on a replica, except as described under *TRANSFER*. Permissions, owners, timestamps, links, ACLs and user
+extended attributes are replicated with the file. Changes that span several files are not atomic, so a mirror cannot replicate a database
+other than SQLite; see *haven-databases*(5).
 
 The primary learns of changes from kernel notifications. A periodic scan on every node finds the rest, such as writes through an outside
 hard link or to an open memory-mapped file. The scan runs once a minute in small trees, and every half hour with a million files; the
@@ -257,8 +257,7 @@ within *loss*.
 # BUSY FILES
 
 A change that the primary cannot read counts as lag on all replicas. So does the time since the last scan, after a read error or if kernel
-notifications are unavailable. A new file of 1 MB or more counts only when it is closed, or after ten seconds. A primary sends nothing until
-it has read every file once.
+notifications are unavailable. For large new files, see *ORDER OF CHANGES*.
 
 A growing file, such as a log, is sent at intervals of ten times its last reading time, and at least one second. If the writer keeps the
 file open for appending, haven usually reads only the new part; otherwise it reads the whole file.
@@ -271,15 +270,34 @@ recognized by their content and skipped, and are excluded with the database; emp
 copy needs no pause in the writes, but its snapshot stays for as long as the _-wal_ file exists. A transaction over attached databases is
 not atomic.
 
+In the journal modes WAL and DELETE, the primary reads only the changed pages of a database of 2 MiB or more. This applies to 32 databases
+with 4 GiB in total, if three times a database's size is free. Until half an hour after the last commit, the primary needs 1/16 of the size
+in memory and, on ext4, twice the size on disk.
+
 # TRANSFER
 
 Replication is encrypted with XChaCha20-Poly1305, or with AES-256-GCM for large files on a fast connection if both servers have AES
-instructions. When a file of 1 MiB or more changes, only the differences are sent. Without a *rate*, a replica fetches one new file of
-32 MiB or more while it is still being written, if there is room for twice its size. The file becomes visible when its checksum matches.
+instructions. When a file of 1 MiB or more changes, only the differences are sent. Without a *rate*, a replica fetches a large new file
+while it is still being written. The file becomes visible when its checksum matches.
 
 A replica writes no content for a rename, a new hard link or a change of attributes. It writes appended data in place (twice, if it exceeds
 1 MiB), unless the file is smaller than 32 KiB or has grown more than fourfold; an append that a power failure interrupts is undone. For
-other changes, it writes the changed blocks on XFS and btrfs, and the whole file on ext4.
+other changes, it writes the changed blocks on XFS and btrfs.
+
+On ext4, a replica overwrites the changed blocks of a file of 1 MiB or more in place, if they are at most a quarter of it and 256 MiB, and
+the file is not open and has no hard links. Otherwise it writes the whole file. _open_(2) waits during the write, or fails with
+*O_NONBLOCK*. An interrupted write is undone when haven starts, so start programs that read a replica after haven.
+
+# ORDER OF CHANGES
+
+A directory arrives before its files, and a symbolic link after the earlier files at or below its target. Nothing is deleted while such a
+link waits.
+
+Other changes pass a file of 1 MiB or more whose transfer takes longer than about 0.1 s. A small file can thus arrive before a large one
+that it refers to, unless you run *haven mirror wait* in between. Up to eight such files do not count as lag if the replica has less than a
+quarter of their size. A failover takes place without them, and its event names them; a switchover waits for them.
+
+Other changes also pass a large *chown -R*, *chmod -R* or *touch*, which counts as lag until it has been sent.
 
 # WRITE PROTECTION ON REPLICAS
 
@@ -331,7 +349,7 @@ contains a mount point, a database directory or a special file.
 # INITIAL SYNCHRONIZATION
 
 A new mirror starts when every node of the group has reported whether it has files from an earlier use. A node with files is preferred as
-the first primary. Other nodes quarantine their differing files.
+the first primary. Other nodes quarantine their differing files. *haven status* shows the progress and the remaining time.
 
 # DELETED FILES
 
