@@ -10,7 +10,6 @@
 #include "resource/mirror/fs/write_protect.h"
 #include "resource/mirror/integrity/scrub.h"
 #include "resource/mirror/net/keys.h"
-#include "resource/mirror/net/lag_server.h"
 #include "resource/mirror/net/listener.h"
 #include "resource/mirror/replica/change_hook.h"
 #include "resource/mirror/request/request.h"

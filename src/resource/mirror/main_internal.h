@@ -55,3 +55,6 @@ bool mirror_is_in_desired_role(void);
 void mirror_send_status(void);
 /* The main function of haven-mirror on a replica outside the cluster. Returns the exit status. */
 int receiver_main(int argc, char **argv);
+
+/* Answers one query for the replication lag and closes the connection. This is a mirror_connection_fn. */
+void lag_server_handle_connection(void *user, int fd);

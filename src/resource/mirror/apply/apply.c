@@ -229,7 +229,7 @@ static bool is_in_skipped_directory(struct applier *c, const char *dir)
                 c->cached_dir[0] = '\0';
         text_copy(path, sizeof(path), dir);
         for (c->cached_dir_skipped = false;
-             path[0] && !c->cached_dir_skipped && !item_path_is_within(c->cached_dir, path);
+             path[0] && !c->cached_dir_skipped && !path_is_within(c->cached_dir, path);
              text_copy(path, sizeof(path), above)) {
                 struct manifest_row r;
                 const char *name = item_path_split(path, above);

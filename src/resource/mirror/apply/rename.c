@@ -5,8 +5,10 @@
  * old name; both names are null-terminated. */
 #include "resource/mirror/apply/rename.h"
 
+#include "base/directory.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/scan/content.h"
 
 #include <dirent.h>
@@ -165,13 +167,11 @@ static bool set_staged_attributes(struct applier *c, const struct queued_change 
 {
         char name[WORK_NAME_SIZE];
         struct stat st;
-        int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
-                        O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+        auto_close int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
+                                   O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
         bool given =
                 fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_attributes(fd, &w->item) == 0;
 
-        if (fd != -1)
-                close(fd);
         if (given)
                 manifest_update_hard_links(c->manifest, st.st_ino, &w->item, CTIME_LINKS_CHANGED);
         else
@@ -242,14 +242,10 @@ void rename_prevent_reuse(struct applier *c, const struct queued_change *w)
 
 static int stat_path(const struct applier *c, const char *path, struct stat *ret_stat)
 {
-        char dir[ITEM_PATH_SIZE];
-        const char *name = item_path_split(path, dir);
-        int at = tree_open_directory(c->tree, dir),
-            result = at < 0 ? -1 : tree_stat(c->tree, at, name, ret_stat);
+        const char *name;
+        auto_close int at = tree_open_parent(c->tree->root, path, &name);
 
-        if (at >= 0)
-                close(at);
-        return result;
+        return at < 0 ? -1 : tree_stat(c->tree, at, name, ret_stat);
 }
 
 static bool get_single_link_path(void *user, const char *dir, const struct manifest_row *r)
@@ -274,18 +270,14 @@ static bool is_inode_in_tree(struct applier *c, uint64_t inode)
  * files were renamed, and need not be kept separately (mirror rule M14). */
 static void unlink_reused_held_files(struct applier *c)
 {
-        int at = c->tree->work_fd[WORK_DIR_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        DIR *d = own == -1 ? NULL : fdopendir(own);
+        int at = c->tree->work_fd[WORK_DIR_HELD];
+        auto_closedir DIR *d = tree_open_stream(at, "");
         struct stat held;
 
-        for (struct dirent *e; d && (e = readdir(d));)
+        for (const struct dirent *e; (e = directory_next(d));)
                 if (tree_stat(c->tree, at, e->d_name, &held) == 0 && S_ISREG(held.st_mode) &&
                     held.st_nlink == 2 && is_inode_in_tree(c, held.st_ino) && unlinkat(at, e->d_name, 0) == 0)
                         manifest_remove_held_file(c->manifest, strtoull(e->d_name, NULL, 10));
-        if (d)
-                closedir(d);
-        else if (own != -1)
-                close(own);
 }
 
 /* Updates the ctime in the file's manifest row, because adding and removing links has changed it. */
@@ -309,20 +301,13 @@ static void refresh_row_ctime(struct applier *c, const char *path)
 static int break_hard_link(struct applier *c, int at, const char *name, const struct stat *st,
                            uint64_t *ret_inode)
 {
-        struct item is = {.mode = st->st_mode & 07777,
-                          .uid = st->st_uid,
-                          .gid = st->st_gid,
-                          .mtime = item_timespec_ns(&st->st_mtim)};
+        auto_item struct item is = {0};
         uint64_t number = c->next_work_number++;
         char file[WORK_NAME_SIZE];
         struct stat made;
-        int from = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-
-        if (from == -1)
-                return -errno;
-        int fd = apply_create_staged_file(c, number),
-            error = fd < 0 ? fd : tree_get_xattrs(from, &is.extra, &is.extra_size);
-        error = error ? error : apply_clone_or_copy(c, from, fd, (uint64_t)st->st_size);
+        auto_close int from = entry_open(at, name, &is);
+        auto_close int fd = from < 0 ? from : apply_create_staged_file(c, number);
+        int error = fd < 0 ? fd : apply_clone_or_copy(c, from, fd, (uint64_t)st->st_size);
         error = error ? error : apply_file_attributes(fd, &is);
         if (!error && (fsync(fd) == -1 || tree_stat(c->tree, fd, "", &made) == -1 ||
                        renameat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, file), at,
@@ -332,10 +317,6 @@ static int break_hard_link(struct applier *c, int at, const char *name, const st
                 *ret_inode = made.st_ino;
         if (error)
                 apply_remove_staged_file(c, number);
-        if (fd >= 0)
-                close(fd);
-        close(from);
-        item_destroy(&is);
         return error;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/io.h"
 #include "base/text.h"
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/fs/sparse.h"
 
 #include <errno.h>
@@ -12,11 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
-#define XATTR_SPACE_BYTES    (64 << 20) /* free space that certainly suffices for the attributes of a file */
-#define HOLE_HASH_STEP_BYTES (1 << 30)  /* maximum bytes of a hole to hash between checks of the stop flag */
+#define HOLE_HASH_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
 
 const char *apply_work_file_name(uint64_t number, char text[static WORK_NAME_SIZE])
 {
@@ -38,40 +37,6 @@ void apply_remove_staged_file(const struct applier *c, uint64_t number)
         char name[WORK_NAME_SIZE];
 
         unlinkat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name), 0);
-}
-
-static struct timespec ns_to_timespec(int64_t ns)
-{
-        int64_t rest = ns % 1000000000;
-
-        return rest < 0 ? (struct timespec){.tv_sec = ns / 1000000000 - 1, .tv_nsec = rest + 1000000000}
-                        : (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = rest};
-}
-
-int apply_file_mtime(int fd, int64_t mtime)
-{
-        struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, ns_to_timespec(mtime)};
-
-        return futimens(fd, times) == -1 ? -errno : 0;
-}
-
-int apply_file_attributes(int fd, const struct item *is)
-{
-        struct stat st;
-
-        /* Set the owner first, because fchown() clears the set-user-ID bit and file capabilities. */
-        if ((fstat(fd, &st) == -1 || st.st_uid != is->uid || st.st_gid != is->gid) &&
-            fchown(fd, is->uid, is->gid) == -1)
-                return -errno;
-        int error = tree_set_xattrs(fd, is->extra, is->extra_size);
-        struct statvfs fs;
-        /* ext4 also answers ENOSPC if the attributes of a file exceed one block. */
-        if (error == -ENOSPC && fstatvfs(fd, &fs) == 0 &&
-            (uint64_t)fs.f_bavail * fs.f_frsize > XATTR_SPACE_BYTES)
-                return -E2BIG;
-        if (error)
-                return error;
-        return fchmod(fd, is->mode) == -1 ? -errno : apply_file_mtime(fd, is->mtime);
 }
 
 /* --- Creating files from local content --- */
@@ -190,18 +155,13 @@ struct local_content_search {
 
 int apply_open_if_unchanged(const struct applier *c, const char *dir, const struct manifest_row *r)
 {
-        int at = tree_open_directory(c->tree, dir);
+        auto_close int at = tree_open_directory(c->tree, dir);
+        auto_close int fd = tree_open_entry(at, r->name);
         struct stat st;
 
-        if (at < 0)
-                return at;
-        int fd = openat(at, r->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        close(at);
-        if (fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_matches_manifest(r, &st))
-                return fd;
-        if (fd != -1)
-                close(fd);
-        return -ESTALE;
+        if (fd >= 0 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_matches_manifest(r, &st))
+                return take_fd(&fd);
+        return at < 0 ? at : -ESTALE;
 }
 
 /* Links the new name to the file of row `r`, so that hard links on the primary are also hard links on the
@@ -214,16 +174,10 @@ static bool try_link_to_local_file(void *user, const char *dir, const struct man
         if (!item_equal(&r->item, &s->change->item) ||
             (strcmp(dir, s->change->dir) == 0 && strcmp(r->name, s->change->name) == 0))
                 return true;
-        int known = apply_open_if_unchanged(s->applier, dir, r),
-            at = tree_open_directory(s->applier->tree, dir);
-        if (known >= 0)
-                close(known);
-        if (at < 0)
-                return true;
-        if (known >= 0 && linkat(at, r->name, s->applier->tree->work_fd[WORK_DIR_STAGING],
-                                 apply_work_file_name(s->work_number, name), 0) == 0)
+        auto_close int known = apply_open_if_unchanged(s->applier, dir, r);
+        if (known >= 0 && apply_link_open_file(known, s->applier->tree->work_fd[WORK_DIR_STAGING],
+                                               apply_work_file_name(s->work_number, name)) == 0)
                 s->error = 0;
-        close(at);
         return s->error != 0;
 }
 
@@ -268,11 +222,8 @@ static int stage_file(struct applier *c, const struct queued_change *w, uint64_t
         struct held_file h;
 
         if (w->item.size == 0) {
-                int fd = apply_create_staged_file(c, number),
-                    error = fd < 0 ? fd : apply_file_attributes(fd, &w->item);
-                if (fd >= 0)
-                        close(fd);
-                return error;
+                auto_close int fd = apply_create_staged_file(c, number);
+                return fd < 0 ? fd : apply_file_attributes(fd, &w->item);
         }
         manifest_find_by_hash(c->manifest, w->item.hash, try_copy_from_local_file, &s);
         if ((s.error == -ENOENT || s.error == -ESTALE) &&
@@ -284,47 +235,14 @@ static int stage_file(struct applier *c, const struct queued_change *w, uint64_t
         return s.error == -ESTALE ? -ENOENT : s.error;
 }
 
-static int stage_symlink(struct applier *c, const struct queued_change *w, uint64_t number)
-{
-        struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, ns_to_timespec(w->item.mtime)};
-        int at = c->tree->work_fd[WORK_DIR_STAGING];
-        char name[WORK_NAME_SIZE], to[ITEM_PATH_SIZE];
-
-        memcpy(to, w->item.extra, w->item.extra_size);
-        to[w->item.extra_size] = '\0';
-        apply_work_file_name(number, name);
-        if (symlinkat(to, at, name) == -1 ||
-            fchownat(at, name, w->item.uid, w->item.gid, AT_SYMLINK_NOFOLLOW) == -1 ||
-            utimensat(at, name, times, AT_SYMLINK_NOFOLLOW) == -1)
-                return -errno;
-        return 0;
-}
-
-static int stage_directory(struct applier *c, const struct queued_change *w, uint64_t number)
-{
-        char name[WORK_NAME_SIZE];
-        int at = c->tree->work_fd[WORK_DIR_STAGING], error;
-
-        if (mkdirat(at, apply_work_file_name(number, name), 0700) == -1)
-                return -errno;
-        int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        error = fd == -1 ? -errno : apply_file_attributes(fd, &w->item);
-        if (fd != -1)
-                close(fd);
-        return error;
-}
-
 int apply_stage_from_local(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        switch (w->item.type) {
-        case ITEM_DIRECTORY: return stage_directory(c, w, number);
-        case ITEM_FILE: return stage_file(c, w, number);
-        case ITEM_SYMLINK: return stage_symlink(c, w, number);
-        case ITEM_DELETED:
-        case ITEM_SKIPPED:
-        case ITEM_TYPE_COUNT: break;
-        }
-        return -EINVAL;
+        char name[WORK_NAME_SIZE];
+
+        if (w->item.type == ITEM_DIRECTORY || w->item.type == ITEM_SYMLINK)
+                return entry_create(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
+                                    &w->item, -1);
+        return w->item.type == ITEM_FILE ? stage_file(c, w, number) : -EINVAL;
 }
 
 const void *apply_get_inline_content(const struct applier *c, const struct queued_change *w)

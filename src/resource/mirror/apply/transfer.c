@@ -327,7 +327,7 @@ uint64_t transfer_oldest_version(const struct transfers *all, const char *path)
 
         for (const struct transfer *t = all->slot; t < all->slot + TRANSFERS_MAX; t++)
                 if (is_incomplete(all, t) && t->failures < FAILURES_MAX && t->since_version < oldest &&
-                    (!path[0] || (item_path_join(t->dir, t->name, file) && item_path_is_within(file, path))))
+                    (!path[0] || (item_path_join(t->dir, t->name, file) && path_is_within(file, path))))
                         oldest = t->since_version;
         return oldest;
 }

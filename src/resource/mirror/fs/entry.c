@@ -11,9 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
-#define NS_PER_SECOND 1000000000LL
+#define XATTR_SPACE_BYTES (64 << 20) /* free space that certainly suffices for the attributes of a file */
 
 static int read_link(int fd, struct item *is)
 {
@@ -56,6 +57,40 @@ int entry_open(int at, const char *path, struct item *ret_item)
         return error ? error : take_fd(&fd);
 }
 
+static struct timespec ns_to_timespec(int64_t ns)
+{
+        int64_t rest = ns % 1000000000;
+
+        return rest < 0 ? (struct timespec){.tv_sec = ns / 1000000000 - 1, .tv_nsec = rest + 1000000000}
+                        : (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = rest};
+}
+
+int apply_file_mtime(int fd, int64_t mtime)
+{
+        struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, ns_to_timespec(mtime)};
+
+        return futimens(fd, times) == -1 ? -errno : 0;
+}
+
+int apply_file_attributes(int fd, const struct item *is)
+{
+        struct stat st;
+
+        /* Set the owner first, because fchown() clears the set-user-ID bit and file capabilities. */
+        if ((fstat(fd, &st) == -1 || st.st_uid != is->uid || st.st_gid != is->gid) &&
+            fchown(fd, is->uid, is->gid) == -1)
+                return -errno;
+        int error = tree_set_xattrs(fd, is->extra, is->extra_size);
+        struct statvfs fs;
+        /* ext4 also answers ENOSPC if the attributes of a file exceed one block. */
+        if (error == -ENOSPC && fstatvfs(fd, &fs) == 0 &&
+            (uint64_t)fs.f_bavail * fs.f_frsize > XATTR_SPACE_BYTES)
+                return -E2BIG;
+        if (error)
+                return error;
+        return fchmod(fd, is->mode) == -1 ? -errno : apply_file_mtime(fd, is->mtime);
+}
+
 static int make_directory(int at, const char *name, const struct item *is)
 {
         auto_closedir DIR *d = mkdirat(at, name, 0700) == 0 ? tree_open_stream(at, name) : NULL;
@@ -74,9 +109,7 @@ static int make_directory(int at, const char *name, const struct item *is)
  * replace the link in the meantime. */
 static int make_symlink(int at, const char *name, const struct item *is)
 {
-        int64_t rest = (is->mtime % NS_PER_SECOND + NS_PER_SECOND) % NS_PER_SECOND;
-        struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
-                                    {.tv_sec = (is->mtime - rest) / NS_PER_SECOND, .tv_nsec = rest}};
+        struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, ns_to_timespec(is->mtime)};
         char target[ITEM_PATH_SIZE];
         struct stat st;
 

@@ -79,6 +79,12 @@ DIR *tree_open_stream(int at, const char *dir);
  * negative errno. A negative `at` is returned unchanged. */
 int tree_open_entry(int at, const char *name);
 bool tree_is_same_file(const struct stat *a, const struct stat *b);
+/* ITEM_PATH_SIZE limits the path within the tree, so the whole path can be too long for the kernel. */
+#define LONG_PATH_SIZE (2 * (size_t)ITEM_PATH_SIZE)
+/* Writes the path of the open directory `fd` to `ret_path`, and returns its length. Returns 0 if the path
+ * cannot be determined, or if more than `levels` of its components lie beyond the kernel's path length
+ * limit. */
+size_t long_path_from_fd(int fd, size_t levels, char ret_path[static LONG_PATH_SIZE]);
 /* Works like fstatat() without following links, or like fstat() if `name` is "". Inode numbers repeat in each
  * btrfs subvolume, so `st_ino` is replaced by a number that identifies the file in the whole tree (mirror
  * rule M5). */

@@ -125,13 +125,6 @@ bool item_path_join(const char *dir, const char *name, char path[static ITEM_PAT
         return true;
 }
 
-bool item_path_is_within(const char *path, const char *dir)
-{
-        size_t n = strlen(dir);
-
-        return strncmp(path, dir, n) == 0 && (path[n] == '/' || path[n] == '\0');
-}
-
 const char *item_path_split(const char *path, char dir[static ITEM_PATH_SIZE])
 {
         const char *slash = strrchr(path, '/');

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/path.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -66,7 +67,5 @@ void item_decode(struct reader *r, struct item *ret_item);
 bool item_path_is_valid(const char *dir, const char *name);
 /* Joins "a" and "b" into "a/b". Returns false if the result is too long. */
 bool item_path_join(const char *dir, const char *name, char path[static ITEM_PATH_SIZE]);
-/* Returns true if `path` equals `dir` or is below it. `dir` must not be the root. */
-bool item_path_is_within(const char *path, const char *dir);
 /* Splits "a/b/c" into the directory "a/b" and the returned name "c". The root has an empty name. */
 const char *item_path_split(const char *path, char dir[static ITEM_PATH_SIZE]);

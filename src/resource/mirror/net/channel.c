@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/io.h"
+#include "base/net/socket.h"
 #include "resource/mirror/net/gcm.h"
 
 #include <arpa/inet.h>
@@ -14,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <unistd.h>
 #include <zstd.h>
 
@@ -127,11 +127,9 @@ uint32_t channel_hello_mirror_id(const uint8_t hello[static CHANNEL_HELLO_SIZE])
 
 static void set_handshake_options(int fd)
 {
-        struct timeval timeout = {.tv_sec = CHANNEL_TIMEOUT_S};
         int one = 1;
 
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+        (void)socket_set_timeout(fd, span_s(CHANNEL_TIMEOUT_S));
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 }
 
@@ -161,12 +159,10 @@ static struct channel *abort_handshake(struct channel *w, int error)
  * wait. */
 static void enable_keepalive(int fd)
 {
-        struct timeval for_ever = {0};
         int one = 1, idle = CHANNEL_TIMEOUT_S / 2, each = 1, count = CHANNEL_TIMEOUT_S / 2,
             ms = CHANNEL_TIMEOUT_S * 1000;
 
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &for_ever, sizeof(for_ever));
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &for_ever, sizeof(for_ever));
+        (void)socket_set_timeout(fd, SPAN_ZERO);
         setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof(one));
         setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
         setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &each, sizeof(each));

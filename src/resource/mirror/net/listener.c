@@ -4,10 +4,10 @@
 
 #include "base/log.h"
 #include "base/net/vrf.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/net/channel.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,7 +74,7 @@ static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
         struct sockaddr_un name;
         struct timeval limit = {.tv_sec = CHANNEL_TIMEOUT_S};
         socklen_t size = make_handoff_address(d, id, &name);
-        int to = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        auto_close int to = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
         c->cmsg_level = SOL_SOCKET;
         c->cmsg_type = SCM_RIGHTS;
@@ -87,8 +87,6 @@ static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
             connect(to, (struct sockaddr *)&name, size) == -1 || !is_same_user_peer(to) ||
             sendmsg(to, &m, MSG_NOSIGNAL) == -1)
                 (void)recv(fd, hello, sizeof(hello), MSG_DONTWAIT);
-        if (to != -1)
-                close(to);
         close(fd);
 }
 
@@ -130,18 +128,6 @@ static void *run_connection_thread(void *user)
         return NULL;
 }
 
-static int start_detached_thread(void *(*run)(void *), void *user)
-{
-        pthread_attr_t detached;
-        pthread_t thread;
-
-        pthread_attr_init(&detached);
-        pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
-        int error = pthread_create(&thread, &detached, run, user);
-        pthread_attr_destroy(&detached);
-        return -error;
-}
-
 static void start_connection_thread(struct listener *d, int fd, bool handed)
 {
         struct accepted_connection *g =
@@ -150,7 +136,7 @@ static void start_connection_thread(struct listener *d, int fd, bool handed)
         if (g) {
                 *g = (struct accepted_connection){.listener = d, .fd = fd, .handed_off = handed};
                 d->connection_count++;
-                if (start_detached_thread(run_connection_thread, g) == 0)
+                if (mirror_start_thread(run_connection_thread, g) == 0)
                         return;
                 d->connection_count--;
                 free(g);
@@ -176,16 +162,14 @@ static bool is_other_instance_running(const struct listener *d)
 {
         struct sockaddr_un name;
         socklen_t size = make_handoff_address(d, d->id, &name);
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
         if (fd == -1)
                 return true;
         /* If the listen backlog is full, the user ID cannot be checked. The listener may then be a hung
          * haven-mirror, so return true. */
-        bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 ? is_same_user_peer(fd)
-                                                                     : errno != ECONNREFUSED;
-        close(fd);
-        return twin;
+        return connect(fd, (struct sockaddr *)&name, size) == 0 ? is_same_user_peer(fd)
+                                                                : errno != ECONNREFUSED;
 }
 
 static void *run_handoff_listener(void *user)
@@ -279,10 +263,9 @@ int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint3
         int error = d->handoff_fd == -1 ? -errno : listen_for_passed_connections(d);
         if (error == -EADDRINUSE && !is_other_instance_running(d))
                 error = 0;
-        error = error ? error : start_detached_thread(run_handoff_listener, d);
+        error = error ? error : mirror_start_thread(run_handoff_listener, d);
         if (error) {
-                if (d->handoff_fd != -1)
-                        close(d->handoff_fd);
+                cleanup_close(&d->handoff_fd);
                 free(d);
                 return error;
         }
@@ -291,7 +274,7 @@ int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint3
                 if (!a)
                         return -ENOMEM;
                 *a = (struct listen_address){.listener = d, .ip = ip[i]};
-                error = start_detached_thread(run_tcp_listener, a);
+                error = mirror_start_thread(run_tcp_listener, a);
                 if (error)
                         free(a);
         }

@@ -1,6 +1,6 @@
 /* Finds the file that delays replication on the primary, and explains the cause in the problem
  * mirror-file-busy. */
-#include "resource/mirror/primary/busy_problem.h"
+#include "resource/mirror/primary/primary.h"
 
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"

@@ -7,7 +7,6 @@
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/apply/rename.h"
 #include "resource/mirror/integrity/repair.h"
-#include "resource/mirror/primary/busy_problem.h"
 #include "resource/mirror/primary/requests.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/growing_files.h"

@@ -88,3 +88,9 @@ void primary_finish_flush(struct mirror_primary *l, bool wait);
 void primary_shut_down(struct mirror_primary *l);
 /* Stops serving replicas and releases the role's resources. */
 void primary_role_end(struct mirror_primary *l);
+
+/* Raises the problem mirror-file-busy if a file takes longer than `loss_ms` to replicate, and clears it
+ * otherwise. The primary calls this regularly. `*until_ms` holds the time until which the problem stays
+ * raised, or 0 if it is not raised. */
+void busy_problem_update(struct scan *l, int64_t loss_ms, int64_t *until_ms);
+void busy_problem_clear(int64_t *until_ms);

@@ -188,7 +188,6 @@ void change_hook_end_batch(struct change_hook *o, bool changed)
 struct change_hook *change_hook_new(const struct mirror_settings *settings)
 {
         struct change_hook *o = settings->options.on_change[0] ? calloc(1, sizeof(*o)) : NULL;
-        pthread_t thread;
         size_t count = 0;
 
         if (!o)
@@ -202,7 +201,7 @@ struct change_hook *change_hook_new(const struct mirror_settings *settings)
                 o->first_change_ms = o->last_change_ms = mirror_now_ms();
         pthread_mutex_init(&o->lock, NULL);
         pthread_cond_init(&o->cond, NULL);
-        if (pthread_create(&thread, NULL, run_hook_thread, o) == 0 && pthread_detach(thread) == 0)
+        if (mirror_start_thread(run_hook_thread, o) == 0)
                 return o;
         free(o);
         return NULL;

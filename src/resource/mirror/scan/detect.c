@@ -1,6 +1,7 @@
 /* Detects database directories by their layout, and disk images by QEMU's locks and by their signatures. */
 #include "resource/mirror/scan/detect.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 
 #include <fcntl.h>
@@ -54,14 +55,12 @@ bool detect_disk_image(int fd, const char *name)
                 const char *sign;
         } known[] = {{0, 4, "QFI\xfb"}, {0, 4, "QED"},      {0, 4, "KDMV"},
                      {0, 4, "COWD"},    {0, 8, "vhdxfile"}, {64, 4, "\x7f\x10\xda\xbe"}};
-        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         char head[128] = "";
         bool is = false;
 
         if (file != -1 && pread(file, head, sizeof(head), 0) == sizeof(head))
                 for (size_t i = 0; i < ARRAY_SIZE(known); i++)
                         is |= memcmp(head + known[i].at, known[i].sign, known[i].size) == 0;
-        if (file != -1)
-                close(file);
         return is;
 }

@@ -1,19 +1,97 @@
 /* Translates fanotify events into a set of paths for the next scan to examine (mirror rule M3). */
 #include "resource/mirror/scan/file_events.h"
 
+#include "base/cleanup.h"
+#include "base/path.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "resource/mirror/fs/long_path.h"
+#include "resource/mirror/manifest/item.h"
+#include "resource/mirror/mirror.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fanotify.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+/* --- The times of writes ---
+ *
+ * Remembers when the kernel last reported a write to a file, so that a scan can prove that a file was not
+ * written (mirror rule M27).
+ *
+ * Files share slots, so the table may report a write that never happened, but it never misses one that the
+ * kernel has reported. */
+
+#define WRITE_TRACKER_SLOTS 4096
+
+struct write_tracker {
+        int64_t unknown_until_ms;                   /* writes up to this time are unknown */
+        uint32_t last_write_s[WRITE_TRACKER_SLOTS]; /* time of the last write in seconds, rounded up */
+};
+
+#define HANDLE_OFFSET (sizeof(struct fanotify_event_info_fid) + sizeof(struct file_handle))
+
+static size_t slot_for_handle(const void *handle, size_t size)
+{
+        const uint8_t *byte = handle;
+        uint32_t hash = 2166136261U;
+
+        for (size_t i = 0; i < size; i++)
+                hash = (hash ^ byte[i]) * 16777619U;
+        return (hash ^ hash >> 16) % WRITE_TRACKER_SLOTS;
+}
+
+/* Records that events have been lost, or were not collected until now. */
+static void write_tracker_invalidate(struct write_tracker *w)
+{
+        w->unknown_until_ms = mirror_now_ms();
+}
+
+/* Records a fanotify event, given its mask and the information records that follow its header. */
+static void write_tracker_record_event(struct write_tracker *w, uint64_t mask, const char *records,
+                                       size_t size)
+{
+        struct fanotify_event_info_header header;
+        uint32_t handle_size;
+
+        if (!(mask & (FAN_MODIFY | FAN_CLOSE_WRITE | FAN_Q_OVERFLOW)) || mask & FAN_ONDIR)
+                return;
+        for (; size >= HANDLE_OFFSET; records += header.len, size -= header.len) {
+                memcpy(&header, records, sizeof(header));
+                memcpy(&handle_size, records + sizeof(struct fanotify_event_info_fid), sizeof(handle_size));
+                if (header.len < HANDLE_OFFSET + handle_size || header.len > size)
+                        break;
+                if (header.info_type == FAN_EVENT_INFO_TYPE_FID) {
+                        w->last_write_s[slot_for_handle(records + HANDLE_OFFSET, handle_size)] =
+                                (uint32_t)(mirror_now_ms() / 1000 + 1);
+                        return;
+                }
+        }
+        /* The queue has overflowed, or the kernel is older than 5.17 and does not identify the file. */
+        write_tracker_invalidate(w);
+}
+
+bool write_tracker_unwritten_since(const struct write_tracker *w, int fd, int64_t since_ms)
+{
+        _Alignas(struct file_handle) char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        struct file_handle *handle = (struct file_handle *)space;
+        int mount;
+
+        handle->handle_bytes = MAX_HANDLE_SZ;
+        if (since_ms <= w->unknown_until_ms || name_to_handle_at(fd, "", handle, &mount, AT_EMPTY_PATH) == -1)
+                return false;
+        uint32_t second = w->last_write_s[slot_for_handle(handle->f_handle, handle->handle_bytes)];
+        return second == 0 || second * 1000LL < since_ms;
+}
+
+/* --- Events --- */
 
 #define EVENT_MASK                                                                                           \
         (FAN_CREATE | FAN_DELETE | FAN_MOVED_FROM | FAN_MOVED_TO | FAN_CLOSE_WRITE | FAN_MODIFY |            \
@@ -86,10 +164,8 @@ struct file_events *file_events_new(const struct mirror_tree *t)
 
 void file_events_free(struct file_events *w)
 {
-        if (!w)
-                return;
-        if (w->fd != -1)
-                close(w->fd);
+        if (w)
+                cleanup_close(&w->fd);
         free(w);
 }
 
@@ -164,7 +240,7 @@ static void resolve_directory_handle(struct file_events *w, struct file_handle *
         char path[LONG_PATH_SIZE];
 
         w->dir_in_tree = false;
-        int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        auto_close int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1) {
                 /* If resources ran out, the event cannot be resolved and is lost, so request a full scan. */
                 marks->needs_full_scan |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
@@ -173,7 +249,6 @@ static void resolve_directory_handle(struct file_events *w, struct file_handle *
         }
         if (long_path_from_fd(fd, w->prefix_size / 2 + 1, path) > 0)
                 cache_directory(w, path, marks);
-        close(fd);
 }
 
 /* Queues a scan of all remaining hard links of the file that `info` identifies, if it has at least
@@ -182,13 +257,13 @@ static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_
                              nlink_t min_links, struct path_set *marks)
 {
         struct stat st;
-        int fd = open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
+        auto_close int fd =
+                open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
 
         if (fd == -1)
                 return; /* The file had no other name. */
         if (tree_stat(w->tree, fd, "", &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= min_links)
                 path_set_add_inode(marks, st.st_ino);
-        close(fd);
 }
 
 /* Queues a scan of the other hard links of a file whose name was removed. A program may create a link, write

@@ -2,13 +2,126 @@
  * rule M25). */
 #include "resource/mirror/scan/growing_files.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/path.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/mirror.h"
-#include "resource/mirror/scan/append_watch.h"
 #include "resource/mirror/scan/content.h"
 
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/fanotify.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+/* --- Watching the writers with fanotify and /proc/PID/fdinfo --- */
+
+#define WRITERS_MAX 256 /* maximum number of processes to examine */
+/* maximum number of reads of the fanotify queue per check; a file that is written continuously never stops
+ * producing events */
+#define EVENT_READS_MAX 64
+
+struct writer_pid_set {
+        pid_t pid[WRITERS_MAX];
+        size_t count;
+        bool unknown;
+};
+
+int append_watch_start(int file)
+{
+        auto_close int fd =
+                fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_FID | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+
+        if (fd == -1 || fanotify_mark(fd, FAN_MARK_ADD, FAN_MODIFY | FAN_CLOSE_WRITE, file, NULL) == 0)
+                return take_fd(&fd);
+        return -1;
+}
+
+static void add_writer_pid(struct writer_pid_set *w, const struct fanotify_event_metadata *e)
+{
+        w->unknown |= e->mask != FAN_MODIFY || e->pid <= 0 || w->count == WRITERS_MAX;
+        for (size_t i = 0; i < w->count; i++)
+                if (w->pid[i] == e->pid)
+                        return;
+        if (!w->unknown)
+                w->pid[w->count++] = e->pid;
+}
+
+static void collect_writer_pids_from_events(int watch, struct writer_pid_set *w)
+{
+        struct fanotify_event_metadata e;
+        char buffer[16384];
+
+        for (int i = 0; i < EVENT_READS_MAX; i++) {
+                ssize_t n = read(watch, buffer, sizeof(buffer));
+                if (n <= 0) {
+                        w->unknown |= n == 0 || errno != EAGAIN;
+                        return;
+                }
+                for (size_t at = 0; at + sizeof(e) <= (size_t)n; at += e.event_len) {
+                        memcpy(&e, buffer + at, sizeof(e));
+                        add_writer_pid(w, &e);
+                        if (e.event_len < sizeof(e))
+                                break;
+                }
+        }
+        w->unknown = true;
+}
+
+/* Returns the open flags from the fdinfo file `name`, or -1 if the descriptor refers to another inode or has
+ * been closed. */
+static long read_open_flags(pid_t pid, const char *name, uint64_t inode)
+{
+        char text[256];
+
+        (void)file_read_head(PATH_FORMAT("/proc/%d/fdinfo/%s", pid, name), text, sizeof(text));
+        /* The "ino" field requires Linux 5.14. */
+        const char *flags = strstr(text, "\nflags:"), *number = strstr(text, "\nino:");
+        return flags && number && strtoull(number + 5, NULL, 10) == inode ? strtol(flags + 7, NULL, 8) : -1;
+}
+
+/* Returns true if the process has the inode open for writing, and only for appending. The function reads
+ * /proc/PID/fdinfo, because a stat() of the process's other descriptors could hang on a network file
+ * system. */
+static bool is_append_only_writer(pid_t pid, uint64_t inode)
+{
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fdinfo", pid));
+        bool appends = false, overwrites = false;
+
+        for (const struct dirent *e; !overwrites && (e = directory_next(d));) {
+                long flags = read_open_flags(pid, e->d_name, inode);
+                if (flags == -1 || (flags & O_ACCMODE) == O_RDONLY)
+                        continue;
+                appends = true;
+                overwrites = (flags & O_ACCMODE) != O_WRONLY || !(flags & O_APPEND);
+        }
+        return appends && !overwrites;
+}
+
+bool append_watch_is_append_only(int watch, int file)
+{
+        struct writer_pid_set w = {0};
+        struct stat st;
+        size_t examined = 0;
+
+        w.unknown = fstat(file, &st) == -1;
+        collect_writer_pids_from_events(watch, &w);
+        /* is_append_only_writer() cannot see a descriptor that a process closes in the meantime. Closing it
+         * causes an event, so read the events again after each round of checks. */
+        while (!w.unknown && examined < w.count) {
+                for (; !w.unknown && examined < w.count; examined++)
+                        w.unknown = !is_append_only_writer(w.pid[examined], st.st_ino);
+                collect_writer_pids_from_events(watch, &w);
+        }
+        return !w.unknown && w.count > 0;
+}
+
+/* --- Hashing --- */
 
 /* minimum size in bytes of a file for which only the appended part is hashed */
 #define FILE_SIZE_MIN     (1 << 20)

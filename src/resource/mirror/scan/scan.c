@@ -13,7 +13,6 @@
 #include "resource/mirror/scan/detect.h"
 #include "resource/mirror/scan/hard_links.h"
 #include "resource/mirror/scan/name_history.h"
-#include "resource/mirror/scan/new_database.h"
 #include "resource/mirror/scan/renames.h"
 #include "resource/mirror/scan/skip.h"
 #include "resource/mirror/snapshot/scan.h"

@@ -68,7 +68,7 @@ struct scan {
         struct snapshot_table *snapshots; /* NULL on a replica */
         int64_t changes_since_ms;         /* the changes that this scan finds were made after this time */
         /* if all files in a database directory are at most this many ns old, it counts as just created
-         * (new_database.h) */
+         * (skip.h) */
         int64_t new_database_age_ns;
 
         /* The scans add to these statistics, and the caller resets them. */

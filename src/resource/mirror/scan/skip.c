@@ -1,6 +1,7 @@
 /* Decides which entries a scan skips, and reports them to operators. */
 #include "resource/mirror/scan/skip.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/request/format.h"
@@ -8,6 +9,7 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PATH_DISPLAY_MAX 200 /* maximum bytes of a path in the status */
@@ -119,7 +121,7 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
         bool skipped = exclude_matches(l->exclude, dir, "", true);
         auto_close int fd = -1;
 
-        for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !item_path_is_within(verified, path);
+        for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !path_is_within(verified, path);
              text_copy(path, sizeof(path), above)) {
                 skipped = scan_is_skipped(l, path);
                 if (!skipped)
@@ -134,4 +136,50 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
         if (!skipped)
                 text_copy(verified, ITEM_PATH_SIZE, dir);
         return skipped;
+}
+
+/* --- New databases --- */
+
+#define NS_PER_SECOND 1000000000LL
+
+static bool was_created_before(int fd, const char *name, int64_t than)
+{
+        struct statx st;
+
+        if (statx(fd, name, AT_SYMLINK_NOFOLLOW, STATX_BTIME, &st) == -1)
+                return false; /* The file is gone. */
+        return !(st.stx_mask & STATX_BTIME) ||
+               st.stx_btime.tv_sec * NS_PER_SECOND + st.stx_btime.tv_nsec < than;
+}
+
+/* Counts the files below `dir` recursively. Returns false if one of them was created before `since`; the age
+ * of directories is ignored. */
+static bool count_new_files(struct scan *l, const char *dir, int64_t since, size_t *files)
+{
+        auto_close int fd = tree_open_directory(l->tree, dir);
+        char below[ITEM_PATH_SIZE];
+        struct manifest_rows rows;
+        bool all_new = true;
+
+        manifest_get_children(l->manifest, dir, &rows);
+        for (size_t i = 0; i < rows.count && all_new; i++) {
+                const struct manifest_row *r = &rows.row[i];
+                if (r->item.type == ITEM_DIRECTORY) {
+                        all_new = item_path_join(dir, r->name, below) &&
+                                  count_new_files(l, below, since, files);
+                        continue;
+                }
+                ++*files;
+                all_new = fd < 0 || !was_created_before(fd, r->name, since);
+        }
+        manifest_rows_free(&rows);
+        return all_new;
+}
+
+bool scan_has_only_new_files(struct scan *l, const char *dir)
+{
+        size_t files = 0;
+
+        return count_new_files(l, dir, clock_now_ns(CLOCK_REALTIME) - l->new_database_age_ns, &files) &&
+               files > 0;
 }

@@ -28,3 +28,8 @@ bool scan_is_skipped(const struct scan *l, const char *dir);
 bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[static ITEM_PATH_SIZE]);
 /* Makes the next scan examine the directory's own entry in its parent directory. */
 void scan_mark_directory_dirty(struct scan *l, const char *dir);
+
+/* Recognizes a database directory that has just been created, and whose first files were replicated before a
+ * scan could identify it. Returns true if the manifest has files below `dir`, and all of them were created
+ * within the last `l->new_database_age_ns` ns. */
+bool scan_has_only_new_files(struct scan *l, const char *dir);

@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/io.h"
 #include "base/text.h"
-#include "resource/mirror/fs/long_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
