@@ -66,7 +66,10 @@ static bool is_certain_damage(struct scan *l, int at, const char *name, bool lin
 {
         auto_close int fd = tree_open_entry(at, name);
 
-        return fd >= 0 && damage_classify(fd) == DAMAGE_CORRUPT && damage_filter_is_unwritten(l, fd, linked);
+        if (fd < 0)
+                return false;
+        bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
+        return damage_filter_is_unwritten(l, fd, linked) && corrupt;
 }
 
 static bool find_new_damage(struct scan *l, int fd, const char *name, const struct stat *st,

@@ -82,7 +82,7 @@ static void check_links(void)
         manifest_find_hard_links(m.manifest, &r.item, count_row, &names);
         assert_int_equal(names, 2);
         assert_int_equal(manifest_count_links(m.manifest, 77, 77), 2);
-        assert_true(scan_is_replacement(m.manifest, &r));
+        assert_true(scan_is_replacement(m.manifest, &r, 0));
         manifest_row_destroy(&r);
         assert_int_equal(manifest_commit(m.manifest), 0);
 }
