@@ -22,7 +22,7 @@
 #define COOLDOWN_FACTOR 10
 
 struct busy_files {
-        LIST_HEAD(, busy_file) all, bucket[BUCKET_COUNT];
+        LIST_HEAD(busy_file_list, busy_file) all, bucket[BUCKET_COUNT];
 };
 
 struct busy_files *busy_files_new(void)
