@@ -229,6 +229,9 @@ haven is tested with DRBD 8.4; for DRBD 9, the tests verify only that its utilit
 If one node has data, the others copy it while clients are served. If none has data, haven creates an empty database. If several have data,
 the group is *blocked* until you choose one with *haven move --accept-loss*.
 
+A PostgreSQL directory counts as empty only if its server was shut down cleanly, and no object was ever created in it. haven does not
+overwrite an unrelated PostgreSQL database, even after your choice: stop havend on that node, move the directory away, and start havend.
+
 ## Synchronous replicas and failover
 
 A write is acknowledged when all synchronous replicas have it. If a replica fails or falls behind, commits wait until the cluster has
