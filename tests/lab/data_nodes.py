@@ -306,7 +306,7 @@ def groups(request, new):
 
     yield make
     for g in made:
-        if request.node.failed_in_call:
+        if getattr(request.node, "failed_in_call", False):
             for n in g.nodes.values():
                 print("----", n.name, n.story())
         g.end()
