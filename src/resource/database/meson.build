@@ -29,7 +29,7 @@ if pq.found()
                      'postgresql/replication/failover_slots.c', 'postgresql/replication/lost_slots.c',
                      'postgresql/replication/synchronous.c',
                      'postgresql/replication/user_slots.c', 'postgresql/storage/backup_manifest.c',
-                     'postgresql/storage/clone_destination.c', 'postgresql/storage/files.c',
+                     'postgresql/storage/clone_destination.c', 'postgresql/storage/files.c', 'postgresql/storage/unused.c',
                      'postgresql/storage/layout.c', 'postgresql/storage/preserve_data.c', 'postgresql/storage/unlogged_stash.c',
                      'postgresql/storage/unlogged_tables.c', 'postgresql/storage/wal.c', 'postgresql/storage/wal_archive.c'),
     'dependencies': [child_blocking, data_ipc, libcrypto, pq.as_system()],

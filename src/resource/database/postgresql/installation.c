@@ -24,7 +24,6 @@
 
 #define ORPHAN_GRACE_MS    5000
 #define DEBIAN_DATA_ROOT   "/var/lib/postgresql/"
-#define FIRST_USER_OID     16384 /* Only initdb assigns smaller OIDs. */
 #define PROGRAM_TIMEOUT_MS 5000
 
 bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms)
@@ -273,13 +272,6 @@ void pg_control_read(struct data_context *d)
                 .max_locks = parse_numeric_field(message, "max_locks_per_xact setting"),
                 .wal_minimal = level != NULL && strncmp(level, "minimal", strlen("minimal")) == 0,
         };
-}
-
-bool pg_is_unused_database(const struct data_context *d)
-{
-        const struct pg_control_data *c = &pg_get_engine(d)->control;
-
-        return c->valid && !c->in_production && c->next_oid < FIRST_USER_OID;
 }
 
 /* Returns true if `pid` is a PostgreSQL process whose working directory is `data`. The check is needed

@@ -151,6 +151,26 @@ def test_first_start_waits_for_a_disk_of_the_fstab(request, lab):
     alpha.run("psql", "-h", c.address, "-U", "postgres", "-c", "select from customers")
 
 
+@pytest.mark.parametrize("statement", ["select", "create role shop"])
+def test_database_of_the_package_is_empty_despite_autovacuum(request, lab, statement):
+    if missing("postgresql"):
+        pytest.skip(missing("postgresql"))
+    c = databases_haven.make_cluster(lab, "postgresql")
+    request.node.haven_clusters = [c]
+    control = c.machine("beta").run("sh", "-ec", """
+        pg_ctlcluster --skip-systemctl-redirect $0 main start
+        for database in postgres template1; do psql -h $1 -U postgres -c analyze $database; done
+        psql -h $1 -U postgres -c "$2"
+        pg_ctlcluster --skip-systemctl-redirect $0 main stop
+        $3/pg_controldata /var/lib/postgresql/$0/main | grep NextOID""", PG_VERSION, c.machine("beta").address["front"], statement, PG_BIN)
+    assert int(control.stdout.split()[-1]) > 16384
+    c.start(wait=False)
+    if statement == "select":
+        c.wait_status(lambda s: sum(copy["counts"] for copy in s["groups"][0]["copies"]) == 2, "beta is synchronous", timeout=120)
+    else:
+        c.wait_status(lambda s: s["groups"][0]["code"] == "data-choice-required", "an operator must choose", timeout=120)
+
+
 def test_debians_environment_file_applies_to_the_archive_command(request, lab):
     p = Pair(request, lab, "postgresql", settings={"archive_mode": "on", "archive_command": "cp %p \"$Wal_Store\""})
     store = "/var/lib/postgresql/it's here"
