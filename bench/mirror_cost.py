@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from lab import now, wait_for
+from lab import wait_for
 from lab.tools import run
 
 DATABASE_MB = 300
@@ -55,9 +55,8 @@ def execute(subject, name, script):
 
 
 def commit_each_second(subject, name, count):
-    start = now()
     for i in range(count):
-        time.sleep(max(0, start + i + 1 - now()))
+        time.sleep(1)  # never less, because rsync compares times in whole seconds
         execute(subject, name, "BEGIN; UPDATE t SET note = randomblob(1000) WHERE id = %d; INSERT INTO t(note) VALUES(randomblob(200));"
                 "PRAGMA user_version = %d; COMMIT" % (random.randrange(1, DATABASE_MB * 900), i + 1))
     wait_block(subject, name, 0)
