@@ -37,6 +37,7 @@ BuildRequires:  pkgconfig(openssl)
 BuildRequires:  pkgconfig(sqlite3)
 BuildRequires:  scdoc
 BuildRequires:  systemd-rpm-macros
+BuildRequires:  uthash-devel
 
 Requires:       haven-common%{?_isa} = %{version}-%{release}
 Requires:       haven-mirror%{?_isa} = %{version}-%{release}

@@ -1,13 +1,17 @@
 /* Implements the importer's arena allocator, string builder and hash table. See arena.h. */
 #include "tools/import/arena.h"
 
-#include "base/text.h"
 #include "config/parser/syntax_tree.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* uthash allocates from the arena of the variable `map`, so that arena_free() also releases the tables. */
+#define uthash_malloc(size) arena_alloc(map->arena, size)
+#define uthash_free(pointer, size)
+#include <uthash.h>
 
 #define ARENA_CHUNK_SIZE 65536
 #define ARENA_ALIGNMENT  16
@@ -96,38 +100,41 @@ void arena_free(struct arena *a)
         *a = (struct arena){0};
 }
 
-/* Returns the slot that holds the name, or the free slot where the name belongs. */
-static struct arena_map_slot *find_slot(const struct arena_map *n, const char *name)
-{
-        size_t i = text_hash(name) & (n->size - 1);
+struct arena_map_entry {
+        void *value;
+        UT_hash_handle hh;
+};
 
-        while (n->slot[i].name && strcmp(n->slot[i].name, name) != 0)
-                i = (i + 1) & (n->size - 1);
-        return &n->slot[i];
+static struct arena_map_entry *find_entry(const struct arena_map *map, const char *name)
+{
+        struct arena_map_entry *entry = NULL;
+
+        if (map->entries)
+                HASH_FIND_STR(map->entries, name, entry);
+        return entry;
 }
 
-void *arena_map_get(const struct arena_map *n, const char *name)
+void *arena_map_get(const struct arena_map *map, const char *name)
 {
-        return n->size ? find_slot(n, name)->value : NULL;
+        const struct arena_map_entry *entry = find_entry(map, name);
+
+        return entry ? entry->value : NULL;
 }
 
-static void grow_map(struct arena_map *n)
+void arena_map_put(struct arena_map *map, const char *name, void *value)
 {
-        struct arena_map larger = {.arena = n->arena, .size = n->size ? 4 * n->size : 64};
+        struct arena_map_entry *entry = find_entry(map, name);
 
-        larger.slot = arena_alloc(n->arena, larger.size * sizeof(*larger.slot));
-        for (size_t i = 0; i < n->size; i++)
-                if (n->slot[i].name)
-                        *find_slot(&larger, n->slot[i].name) = n->slot[i];
-        larger.count = n->count;
-        *n = larger;
+        if (!entry) {
+                entry = arena_alloc(map->arena, sizeof(*entry));
+                HASH_ADD_KEYPTR(hh, map->entries, name, strlen(name), entry);
+                map->count++;
+        }
+        entry->value = value;
 }
 
-void arena_map_put(struct arena_map *n, const char *name, void *value)
+void arena_map_for_each(const struct arena_map *map, void (*visit)(void *value, void *user), void *user)
 {
-        if (2 * (n->count + 1) > n->size)
-                grow_map(n);
-        struct arena_map_slot *s = find_slot(n, name);
-        n->count += !s->name;
-        *s = (struct arena_map_slot){name, value};
+        for (const struct arena_map_entry *entry = map->entries; entry; entry = entry->hh.next)
+                visit(entry->value, user);
 }

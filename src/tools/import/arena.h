@@ -35,15 +35,14 @@ void arena_string_append(struct arena_string *g, const char *format, ...)
 /* A hash table that maps names to pointers. */
 struct arena_map {
         struct arena *arena;
-        size_t count, size;
-        struct arena_map_slot {
-                const char *name; /* NULL if the slot is free */
-                void *value;
-        } * slot;
+        struct arena_map_entry *entries;
+        size_t count;
 };
 
 /* Returns the pointer that is stored under `name`, or NULL. */
-void *arena_map_get(const struct arena_map *n, const char *name);
+void *arena_map_get(const struct arena_map *map, const char *name);
 /* Stores `value` under `name`, replacing any previous entry. `name` is not copied, and must outlive the
  * table. */
-void arena_map_put(struct arena_map *n, const char *name, void *value);
+void arena_map_put(struct arena_map *map, const char *name, void *value);
+/* Calls `visit` for each value, in the order of insertion. */
+void arena_map_for_each(const struct arena_map *map, void (*visit)(void *value, void *user), void *user);

@@ -48,19 +48,19 @@ static struct audit_group *find_colocation_root(struct audit_group *g)
         return root;
 }
 
-/* Builds the sets of groups that `with` settings force onto the same node. Afterwards, find_colocation_root()
+/* Joins the sets that a group's `with` settings force onto the same node. Afterwards, find_colocation_root()
  * returns the same root for all groups of a set. `with` is symmetric and transitive, except when it names a
  * group that runs on every node. */
-static void merge_colocated_groups(struct audit_context *a)
+static void merge_colocated_groups(void *value, void *user)
 {
-        for (size_t i = 0; i < a->groups.size; i++) {
-                struct audit_group *g = a->groups.slot[i].value;
-                for (const struct item_value *v = g ? get_setting_values(g, "with") : NULL; v; v = v->next) {
-                        struct audit_group *other = arena_map_get(&a->groups, v->text);
-                        if (other && !runs_everywhere(other) &&
-                            find_colocation_root(other) != find_colocation_root(g))
-                                find_colocation_root(g)->union_parent = find_colocation_root(other);
-                }
+        struct audit_context *a = user;
+        struct audit_group *g = value;
+
+        for (const struct item_value *v = get_setting_values(g, "with"); v; v = v->next) {
+                struct audit_group *other = arena_map_get(&a->groups, v->text);
+                if (other && !runs_everywhere(other) &&
+                    find_colocation_root(other) != find_colocation_root(g))
+                        find_colocation_root(g)->union_parent = find_colocation_root(other);
         }
 }
 
@@ -340,7 +340,7 @@ static void audit_location(struct audit_context *a, const struct directive *e)
 
 void audit_constraints(struct audit_context *a)
 {
-        merge_colocated_groups(a);
+        arena_map_for_each(&a->groups, merge_colocated_groups, a);
         for (struct directive *e = a->importer->root; e; e = element_next(a->importer->root, e))
                 if (element_has_name(e, "rsc_order") || element_has_name(e, "rsc_colocation"))
                         audit_order_or_colocation(a, e);
