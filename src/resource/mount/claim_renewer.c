@@ -2,6 +2,7 @@
  * heartbeat while the file system is mounted. This file also selects between those two mechanisms. */
 #include "resource/mount/reservation.h"
 
+#include "base/child/process.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/mount/disk_heartbeat.h"
@@ -56,8 +57,9 @@ static int open_pid_file(const struct mount_params *w)
         return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
-static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params *w)
+static int run_renewal_loop(const void *user)
 {
+        const struct mount_params *w = user;
         char pid[16], who[RESERVATION_OWNER_NAME_SIZE];
         struct claim_renewal_state held = {0};
 
@@ -74,28 +76,25 @@ static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params
                 if (i == LOCK_TRIES)
                         /* Another renewal process is running. A single failure would not prove that, because
                          * is_pid_file_unlocked() also takes the lock for a moment. */
-                        _exit(1);
+                        return 1;
                 usleep(RESERVATION_CHECK_US / LOCK_TRIES);
         }
         if (lock == -1 || ftruncate(lock, 0) == -1 || pwrite(lock, pid, (size_t)n, 0) != n)
-                _exit(1);
+                return 1;
         while (claim_renew(w, &held, who) != RESERVATION_LOST)
                 usleep(w->lease[0] ? HEARTBEAT_INTERVAL_US : RESERVATION_CHECK_US);
-        _exit(0);
+        return 0;
 }
 
 void claim_renewer_start(const struct mount_params *w)
 {
         fflush(NULL);
-        pid_t pid = fork();
-
-        if (pid == 0)
-                run_renewal_loop(w);
-        if (pid == -1)
+        pid_t pid = child_fork(run_renewal_loop, w);
+        if (pid < 0)
                 agent_fail(
                         AGENT_FAILED,
                         "cannot start the process that maintains the SCSI reservation or disk heartbeat of %s: %s",
-                        w->device, strerror(errno));
+                        w->device, strerror(-pid));
 }
 
 static bool is_pid_file_unlocked(int lock)

@@ -1,6 +1,7 @@
 /* The part of haven-mount that searches /proc for the users of a file system. */
 #include "resource/mount/holders.h"
 
+#include "base/child/process.h"
 #include "base/file.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
@@ -281,28 +282,29 @@ size_t holders_find_in_other_namespaces(dev_t device,
         return count;
 }
 
-/* Enters the mount namespace and the root directory of another process, and unmounts one mount of `v` there.
+struct foreign_mounts {
+        int namespace, root;
+        const struct mount_subtree *subtree;
+};
+
+/* Enters the mount namespace and the root directory of another process, and unmounts one of its mounts there.
  * This must run in a child process, because the caller could not return to its own namespace and root.
  * Returns 0 or a positive errno. */
-static int enter_and_unmount(int namespace, int root, const struct mount_subtree *v)
+static int enter_and_unmount(const void *user)
 {
+        const struct foreign_mounts *mounts = user;
         char failed[PATH_MAX];
 
-        if (setns(namespace, CLONE_NEWNS) == -1 || fchdir(root) == -1 || chroot(".") == -1)
+        if (setns(mounts->namespace, CLONE_NEWNS) == -1 || fchdir(mounts->root) == -1 || chroot(".") == -1)
                 return errno;
-        return -subtree_unmount_one(v, failed);
+        return -subtree_unmount_one(mounts->subtree, failed);
 }
 
 static int unmount_in_child(int namespace, int root, const struct mount_subtree *v)
 {
-        int status = EIO << 8;
-        pid_t pid = fork();
+        int status = child_wait(child_fork(enter_and_unmount, &(struct foreign_mounts){namespace, root, v}));
 
-        if (pid == 0)
-                _exit(enter_and_unmount(namespace, root, v));
-        while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        return WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
+        return status >= 0 && WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
 }
 
 int holders_unmount_in_namespace(const struct holder_process *h, dev_t device)

@@ -2,6 +2,7 @@
 #include "resource/mount/layers.h"
 
 #include "base/child/environment.h"
+#include "base/child/process.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -42,46 +43,37 @@ bool luks_is_configured(const struct mount_params *w)
         return w->key[0] || w->key_command[0];
 }
 
-static void __attribute__((noreturn)) exec_key_command(const struct mount_params *w, int output)
-{
-        char words[4096], *rest = words, *argv[ARGUMENTS_MAX + 1];
-        size_t n = 0;
-
-        text_copy(words, sizeof(words), w->key_command);
-        while (rest && n < ARGUMENTS_MAX)
-                argv[n++] = strsep(&rest, "\n");
-        argv[n] = NULL;
-        int null = open("/dev/null", O_RDWR);
-        if (dup2(null, STDIN_FILENO) != -1 && dup2(output, STDOUT_FILENO) != -1)
-                execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
-        fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
-        _exit(127);
-}
-
 /* Starts `key-command` with its output connected to a pipe that only cryptsetup reads. Returns the read end,
  * or 0 if the key is in a file. */
 static int start_key_command(const struct mount_params *w, pid_t *ret_pid)
 {
+        char words[4096], *rest = words, *argv[ARGUMENTS_MAX + 1] = {0};
         int key[2];
 
         *ret_pid = -1;
         if (!w->key_command[0])
                 return 0;
-        if (pipe2(key, O_CLOEXEC) == -1 || (*ret_pid = fork()) == -1)
-                agent_fail(AGENT_FAILED, "cannot run the program set in 'key-command': %s", strerror(errno));
-        if (*ret_pid == 0)
-                exec_key_command(w, key[1]);
+        text_copy(words, sizeof(words), w->key_command);
+        for (size_t n = 0; rest && n < ARGUMENTS_MAX; n++)
+                argv[n] = strsep(&rest, "\n");
+        *ret_pid = pipe2(key, O_CLOEXEC) == -1
+                           ? -errno
+                           : child_spawn(&(struct child_spawn){.argv = argv,
+                                                               .env = CHILD_DEFAULT_ENVIRONMENT,
+                                                               .input = CHILD_DEV_NULL,
+                                                               .output = key[1]});
+        if (*ret_pid < 0)
+                agent_fail(AGENT_FAILED, "cannot run the program set in 'key-command': %s",
+                           strerror(-*ret_pid));
         close(key[1]);
         return key[0];
 }
 
 static void wait_for_key_command(const struct mount_params *w, pid_t pid)
 {
-        int status = 0;
+        int status = child_wait(pid);
 
-        while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        if (pid != -1 && status != 0)
+        if (status > 0)
                 agent_fail(AGENT_FAILED,
                            "cannot get the key for %s: the program set in 'key-command' ended with %s %d",
                            w->device, WIFEXITED(status) ? "exit status" : "signal",

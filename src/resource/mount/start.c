@@ -1,5 +1,6 @@
 /* The start action of haven-mount. It reserves the disk, opens the LVM and LUKS layers, checks the file
  * system if necessary, and mounts it. */
+#include "base/child/process.h"
 #include "base/system/mount_visibility.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
@@ -134,17 +135,14 @@ static int fsck_progress_percent(unsigned pass, unsigned long at, unsigned long 
         return (int)(begins[pass - 1] + (begins[pass] - begins[pass - 1]) * at / all);
 }
 
-/* Forks a process that copies the progress of e2fsck into the resource's state file until the pipe `progress`
- * is closed. */
-static pid_t fork_progress_reader(const int progress[static 2])
+/* Runs in a child, and copies the progress of e2fsck into the resource's state file until the pipe is closed. */
+static int copy_fsck_progress(const void *user)
 {
+        const int *progress = user;
         char line[256], text[32];
         unsigned long at, all;
         unsigned pass;
-        pid_t pid = fork();
 
-        if (pid != 0)
-                return pid;
         close(progress[1]);
         FILE *from = fdopen(progress[0], "r");
         while (from && fgets(line, sizeof(line), from))
@@ -152,7 +150,9 @@ static pid_t fork_progress_reader(const int progress[static 2])
                         snprintf(text, sizeof(text), "checking %d%%", fsck_progress_percent(pass, at, all));
                         mount_state_write(text);
                 }
-        _exit(0);
+        if (from)
+                fclose(from);
+        return 0;
 }
 
 /* Runs e2fsck, and fails unless the file system is clean afterwards. Exit statuses 1 to 3 mean that e2fsck
@@ -168,13 +168,12 @@ static void run_fsck(const struct mount_params *w)
         if (pipe(progress) == -1)
                 agent_fail(AGENT_FAILED, "cannot create a pipe for the progress of e2fsck: %s",
                            strerror(errno));
-        pid_t reader = fork_progress_reader(progress);
+        pid_t reader = child_fork(copy_fsck_progress, progress);
         snprintf(to, sizeof(to), "%d", progress[1]);
         close(progress[0]);
         int status = mount_run_program(argv, message);
         close(progress[1]);
-        while (reader != -1 && waitpid(reader, NULL, 0) == -1 && errno == EINTR)
-                ;
+        (void)child_wait(reader);
         mount_state_set_mounted(w);
         if (status > 3)
                 agent_fail(

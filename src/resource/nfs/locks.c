@@ -3,7 +3,9 @@
  * for example after a failover, haven-nfs moves those records to a second directory. A notifier process then
  * asks the recorded clients to reclaim their locks. */
 #include "base/child/environment.h"
+#include "base/child/process.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/agent/helper.h"
@@ -53,19 +55,14 @@ static const char *pid_file_path(const struct nfs_server *s, const char *suffix,
         return path;
 }
 
-/* Forks a daemon and records its PID. Returns 0 in the detached child, and the PID in the parent. */
-static pid_t fork_daemon(const struct nfs_server *s, const char *name)
+/* Starts a daemon and records its PID, which is returned. */
+static pid_t start_daemon(const struct nfs_server *s, const char *name, int (*run)(const void *user),
+                          const void *user)
 {
-        char record[PATH_MAX], log[PATH_MAX], text[16];
-        pid_t child = fork();
-
-        if (child == 0) {
-                text_format(log, sizeof(log), "%s.%s.log", s->pid_file, name);
-                nfs_daemonize(log);
-                return 0;
-        }
+        char record[PATH_MAX], text[16];
+        pid_t child = child_fork(run, user);
         size_t n = text_format(text, sizeof(text), "%d\n", child);
-        int error = child == -1 ? -errno : file_replace(pid_file_path(s, name, record), text, n, 0600);
+        int error = child < 0 ? child : file_replace(pid_file_path(s, name, record), text, n, 0600);
         if (error)
                 agent_fail(AGENT_FAILED, "cannot start the %s process for NFSv3 locks: %s", name,
                            strerror(-error));
@@ -163,14 +160,16 @@ static void move_records_to_notify_dir(const struct nfs_server *s)
         close(to);
 }
 
-static void __attribute__((noreturn)) run_statd(const struct nfs_server *s)
+static int run_statd(const void *user)
 {
+        const struct nfs_server *s = user;
         char port[8], path[PATH_MAX];
         char *argv[] = {STATD_PATH,      "--foreground", "--no-notify", "--state-directory-path",
                         STATD_STATE_DIR, "--port",       port,          NULL};
         struct stat st;
 
         text_format(port, sizeof(port), "%d", PORT_STATD);
+        nfs_daemonize(PATH_FORMAT("%s.statd.log", s->pid_file));
         nfs_enter_namespaces(s);
         int records = open(state_file_path(s, MONITORED_CLIENTS_DIR, path),
                            O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -183,7 +182,7 @@ static void __attribute__((noreturn)) run_statd(const struct nfs_server *s)
         nfs_bind_mount(records, STATD_STATE_DIR "/sm");
         execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
         nfs_exit_on_error(-1, STATD_PATH);
-        _exit(127);
+        return 127;
 }
 
 static bool is_rpc_service_available(const struct rpc_service *v, int ms)
@@ -200,9 +199,7 @@ void nfs_locking_start(const struct nfs_server *s)
         if (!nfs_locking_can_start(s, false, why, sizeof(why)))
                 agent_fail(AGENT_FAILED, "%s; see nfsv3 in haven-filesystem(5)", why);
         move_records_to_notify_dir(s);
-        pid_t statd = fork_daemon(s, "statd");
-        if (statd == 0)
-                run_statd(s);
+        pid_t statd = start_daemon(s, "statd", run_statd, s);
         while (!is_rpc_service_available(&services[0], PROBE_TIMEOUT_MS)) {
                 if (waitpid(statd, NULL, WNOHANG) == statd)
                         agent_fail(
@@ -230,21 +227,29 @@ static uint32_t next_sm_notify_state_number(const struct nfs_server *s)
         return state;
 }
 
+struct lock_recovery {
+        const struct nfs_server *server;
+        pid_t ganesha;
+        uint32_t state;
+};
+
 /* Asks the NFSv3 clients to reclaim their locks, and stops rpc.statd when ganesha exits. haven-core notices a
  * failure at once only if all processes of the resource have exited, so rpc.statd must not outlive
  * ganesha. */
-static void __attribute__((noreturn))
-run_lock_reclaim_notifier(const struct nfs_server *s, pid_t ganesha, uint32_t state)
+static int run_lock_reclaim_notifier(const void *user)
 {
+        const struct lock_recovery *recovery = user;
+        const struct nfs_server *s = recovery->server;
         char path[PATH_MAX];
-        struct pollfd exited = {.fd = (int)syscall(SYS_pidfd_open, ganesha, 0), .events = POLLIN};
 
+        nfs_daemonize(PATH_FORMAT("%s.notifier.log", s->pid_file));
+        struct pollfd exited = {.fd = (int)syscall(SYS_pidfd_open, recovery->ganesha, 0), .events = POLLIN};
         nfs_exit_on_error(exited.fd, "cannot watch the process of ganesha");
-        nfs_notify_clients(s, state_file_path(s, NOTIFY_CLIENTS_DIR, path), state, exited.fd);
+        nfs_notify_clients(s, state_file_path(s, NOTIFY_CLIENTS_DIR, path), recovery->state, exited.fd);
         while (poll(&exited, 1, -1) == -1 && errno == EINTR)
                 ;
         nfs_stop_daemon(pid_file_path(s, "statd", path));
-        _exit(0);
+        return 0;
 }
 
 void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
@@ -260,8 +265,7 @@ void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
                                            v->name, v->port, s->log_path);
                         usleep(NFS_POLL_INTERVAL_US);
                 }
-        if (fork_daemon(s, "notifier") == 0)
-                run_lock_reclaim_notifier(s, ganesha, state);
+        start_daemon(s, "notifier", run_lock_reclaim_notifier, &(struct lock_recovery){s, ganesha, state});
 }
 
 void nfs_locking_check(const struct nfs_server *s)

@@ -6,6 +6,7 @@
  * records of its clients, the IDs in the file handles, and the server's name. ganesha uses the host name as
  * its name, so each server gets a private host name. */
 #include "base/child/environment.h"
+#include "base/child/process.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -71,8 +72,9 @@ static void read_last_fatal_message(const struct nfs_server *s, char *text, size
 
 /* --- Starting --- */
 
-static void __attribute__((noreturn)) exec_ganesha(const struct nfs_server *s)
+static int exec_ganesha(const void *user)
 {
+        const struct nfs_server *s = user;
         char *argv[] = {GANESHA_PATH,       "-F", "-f", GANESHA_CONFIG_PATH, "-L", "STDERR", "-p",
                         "/run/ganesha/pid", NULL};
 
@@ -90,7 +92,7 @@ static void __attribute__((noreturn)) exec_ganesha(const struct nfs_server *s)
         nfs_exit_on_error(fclose(f), "cannot write the ganesha configuration");
         execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
         nfs_exit_on_error(-1, GANESHA_PATH);
-        _exit(127);
+        return 127;
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *where)
@@ -154,12 +156,11 @@ static void start_server(const struct nfs_server *s)
                         s->port);
         if (s->nfsv3)
                 nfs_locking_start(s);
-        pid_t child = fork();
-        if (child == 0)
-                exec_ganesha(s);
+        pid_t child = child_fork(exec_ganesha, s);
         int n = snprintf(pid, sizeof(pid), "%d\n" PROBE_ALLOWED_MARKER, child);
-        if (child == -1 || file_replace(s->pid_file, pid, (size_t)n, 0600) < 0)
-                agent_fail(AGENT_FAILED, "cannot start ganesha: %s", strerror(errno));
+        int error = child < 0 ? child : file_replace(s->pid_file, pid, (size_t)n, 0600);
+        if (error)
+                agent_fail(AGENT_FAILED, "cannot start ganesha: %s", strerror(-error));
         while (!nfs_rpc_ping_server(s, 1000)) {
                 if (waitpid(child, &status, WNOHANG) == child) {
                         read_last_fatal_message(s, why, sizeof(why));

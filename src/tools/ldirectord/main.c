@@ -2,8 +2,10 @@
  * configuration file and the exit statuses are those of ldirectord. */
 #include "tools/ldirectord/ldirectord_internal.h"
 
+#include "base/child/process.h"
 #include "base/child/run.h"
 #include "base/file.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/director/ipvs/ipvs.h"
@@ -249,16 +251,11 @@ static int print_status(const struct ldirectord_instance *s, pid_t pid)
 static int wait_for_daemon_ready(int from, pid_t child)
 {
         char byte;
-        ssize_t n;
-        int status;
 
-        while ((n = read(from, &byte, 1)) == -1 && errno == EINTR)
-                ;
-        if (n == 1)
+        if (io_read_up_to(from, &byte, 1) == 1)
                 return EXIT_OK;
-        while (waitpid(child, &status, 0) == -1 && errno == EINTR)
-                ;
-        return WIFEXITED(status) && WEXITSTATUS(status) ? WEXITSTATUS(status) : EXIT_ERROR;
+        int status = child_wait(child);
+        return status > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_ERROR;
 }
 
 static bool write_pid_file(const struct ldirectord_instance *s)

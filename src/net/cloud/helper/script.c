@@ -4,6 +4,7 @@
  * The program stays in haven-cloud's process group. To end the program together with its children, this
  * process asks haven-core to kill that group. */
 #include "base/child/environment.h"
+#include "base/child/process.h"
 #include "base/text.h"
 #include "net/cloud/helper/job.h"
 
@@ -11,7 +12,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -34,7 +34,6 @@ static int spawn_script(const struct cloud_job *j, const char *action, struct sc
         char *argv[PROVIDER_COMMAND_SIZE + 3], node[PROVIDER_ID_SIZE + 16], device[32];
         char *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", node, device, NULL};
         const char *word = j->account->command;
-        posix_spawn_file_actions_t actions;
         size_t n = 0;
 
         for (; n < j->account->command_argc; word += strlen(word) + 1)
@@ -49,15 +48,12 @@ static int spawn_script(const struct cloud_job *j, const char *action, struct sc
                         return errno;
         if (pwrite(run->fd[0], j->credentials->text, j->credentials->size, 0) < 0)
                 return errno;
-        int error = posix_spawn_file_actions_init(&actions);
-        if (error)
-                return error;
-        for (int i = 0; i < 3 && !error; i++)
-                error = posix_spawn_file_actions_adddup2(&actions, run->fd[i], i);
-        if (!error)
-                error = posix_spawn(&run->pid, argv[0], &actions, NULL, argv, environment);
-        posix_spawn_file_actions_destroy(&actions);
-        return error;
+        run->pid = child_spawn(&(struct child_spawn){.argv = argv,
+                                                     .env = environment,
+                                                     .input = run->fd[0],
+                                                     .output = run->fd[1],
+                                                     .errors = run->fd[2]});
+        return run->pid < 0 ? -run->pid : 0;
 }
 
 /* Waits for the provider script to exit. If the script is assigning the address, it is aborted as soon as

@@ -1,4 +1,5 @@
 /* `haven edit`: lets the administrator edit a copy of the configuration file, and applies the copy. */
+#include "base/child/process.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -8,11 +9,9 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 struct edit {
@@ -73,18 +72,15 @@ static bool run_editor(const char *path, char why[static ADMIN_ERROR_SIZE])
         char *argv[] = {"/bin/sh", "-c",
                         "eval \"exec ${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}\" '\"$0\"'",
                         (char *)path, NULL};
-        int status = -1;
-        pid_t pid;
 
         fflush(stdout);
-        int error = posix_spawn(&pid, argv[0], NULL, NULL, argv, environ);
+        pid_t pid = child_spawn(&(struct child_spawn){.argv = argv});
         /* The editor handles Ctrl-C itself. */
         void (*interrupt)(int) = signal(SIGINT, SIG_IGN);
-        if (!error && waitpid(pid, &status, 0) == -1)
-                error = errno;
+        int status = child_wait(pid);
         signal(SIGINT, interrupt);
-        if (error)
-                return admin_fail(why, "cannot run the editor: %s", strerror(error));
+        if (status < 0)
+                return admin_fail(why, "cannot run the editor: %s", strerror(-status));
         return status == 0 ||
                admin_fail(
                        why,

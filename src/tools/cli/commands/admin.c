@@ -2,6 +2,7 @@
  * work (tools/admin/admin.h). */
 #include "tools/cli/connection.h"
 
+#include "base/child/process.h"
 #include "base/instant.h"
 #include "base/text.h"
 #include "state/paths.h"
@@ -97,17 +98,18 @@ enum cli_status command_apply(const struct command *command, const struct argume
                                           a->given[OPTION_REPLACE_FILES], "yes", a->given[OPTION_YES]));
 }
 
+static int exec_apply(const void *arguments)
+{
+        return command_apply(command_find("apply"), arguments);
+}
+
 bool cli_apply_config_file(const char *socket, const char *path)
 {
         const struct arguments a = {
                 .socket = socket, .count = 1, .positional = (char *[]){(char *)path, NULL}};
-        int status = -1;
 
         fflush(stdout);
-        pid_t pid = fork();
-        if (pid == 0)
-                _exit(command_apply(command_find("apply"), &a));
-        return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+        return child_wait(child_fork(exec_apply, &a)) == 0;
 }
 
 bool cli_apply_is_unconfirmed(const struct arguments *a)
@@ -117,18 +119,19 @@ bool cli_apply_is_unconfirmed(const struct arguments *a)
         return access(build_run_dir_path(a, PATH_APPLY_DEADLINE, path), F_OK) == 0;
 }
 
+static int exec_confirm(const void *arguments)
+{
+        return exec_haven_admin(arguments, "confirm", json_object());
+}
+
 enum cli_status cli_confirm_apply(const struct arguments *a)
 {
-        int status = 0;
-
         if (!cli_result_is_capturing())
-                return exec_haven_admin(a, "confirm", json_object());
+                return exec_confirm(a);
         /* Run haven-admin in a child, because this process must remain to print the JSON result. */
-        pid_t pid = fork();
-        if (pid == 0)
-                _exit(exec_haven_admin(&(struct arguments){.socket = a->socket}, "confirm", json_object()));
-        if (pid == -1 || waitpid(pid, &status, 0) != pid)
-                return cli_fail("cannot run haven-admin: %s", strerror(errno));
+        int status = child_wait(child_fork(exec_confirm, &(struct arguments){.socket = a->socket}));
+        if (status < 0)
+                return cli_fail("cannot run haven-admin: %s", strerror(-status));
         return cli_result_mark_changed_if_ok(WIFEXITED(status) ? (enum cli_status)WEXITSTATUS(status)
                                                                : CLI_FAILED);
 }

@@ -3,6 +3,7 @@
 
 #include "tools/cli/json_result.h"
 
+#include "base/child/process.h"
 #include "tools/cli/cli.h"
 
 #include <errno.h>
@@ -92,23 +93,30 @@ static void set_parent_death_signal(pid_t parent)
                 _exit(EXIT_CANNOT_EXECUTE);
 }
 
-static void __attribute__((noreturn))
-exec_command(const struct run_context *r, const char *directory, pid_t parent)
+struct command_start {
+        const struct run_context *context;
+        const char *directory;
+        pid_t parent;
+};
+
+static int exec_command(const void *user)
 {
+        const struct command_start *start = user;
+        const struct run_context *r = start->context;
         const struct run_child *c = &r->child;
 
-        set_parent_death_signal(parent);
+        set_parent_death_signal(start->parent);
         cli_result_end_child_capture();
         if (!c->shares_terminal)
                 setpgid(0, 0);
-        if (!enter_cgroup_and_check_ownership(r, directory) || (c->user && !switch_user(c->user)))
-                _exit(CLI_PROGRAM_NOT_RUN);
-        set_parent_death_signal(parent);
+        if (!enter_cgroup_and_check_ownership(r, start->directory) || (c->user && !switch_user(c->user)))
+                return CLI_PROGRAM_NOT_RUN;
+        set_parent_death_signal(start->parent);
         sigprocmask(SIG_SETMASK, &c->mask, NULL);
         execvp(c->argv[0], c->argv);
         int error = errno;
         cli_fail("cannot run %s: %s", c->argv[0], strerror(error));
-        _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
+        return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE;
 }
 
 /* Returns true if this process has a terminal. The controlling terminal is checked as well as standard input,
@@ -125,17 +133,15 @@ static bool has_terminal(void)
 void run_child_start(struct run_context *r, const char *directory)
 {
         struct run_child *c = &r->child;
-        pid_t self = getpid();
 
         run_cgroup_create(c, directory, r->name);
         run_become_subreaper(c);
         set_environment(r->name, &r->role);
         c->shares_terminal = has_terminal();
-        c->pid = fork();
-        if (c->pid == 0)
-                exec_command(r, directory, self);
-        if (c->pid == -1)
-                cli_fail("cannot run %s: %s", c->argv[0], strerror(errno));
+        pid_t pid = child_fork(exec_command, &(struct command_start){r, directory, getpid()});
+        c->pid = pid < 0 ? -1 : pid;
+        if (pid < 0)
+                cli_fail("cannot run %s: %s", c->argv[0], strerror(-pid));
         else if (!c->shares_terminal)
                 /* The child makes the same call, so that the process group exists whichever process runs
                  * first. */

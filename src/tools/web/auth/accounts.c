@@ -1,6 +1,7 @@
 /* Parses the users file of haven-web, and verifies passwords in child processes. */
 #include "tools/web/auth/accounts.h"
 
+#include "base/child/process.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -135,45 +136,42 @@ static const char *get_password_hash(const char *name, char made[static crypto_p
         return crypto_pwhash_str(made, "", 0, 2, 19 << 20) == 0 ? "*" : "";
 }
 
-static void verify_password_in_child(int fd, const char *name, const char *password, const char *client)
+struct login_attempt {
+        const char *name, *password, *client;
+};
+
+static int verify_password_in_child(int fd, const void *user)
 {
+        const struct login_attempt *login = user;
         char made[crypto_pwhash_STRBYTES];
 
         dup2(fd, STDIN_FILENO);
         /* Close inherited sockets, so that a connection really ends when the server closes it. */
         close_range(STDERR_FILENO + 1, ~0U, 0);
-        bool right = password_matches(get_password_hash(name, made), password);
+        bool right = password_matches(get_password_hash(login->name, made), login->password);
         const char *answer = right ? "{\"ok\":true}\n" : "{\"ok\":false}\n";
 
-        if (!right && find_account(name))
-                log_warning("web: failed login from %s: wrong password for user %s", client, name);
+        if (!right && find_account(login->name))
+                log_warning("web: failed login from %s: wrong password for user %s", login->client,
+                            login->name);
         else if (!right) /* Do not log the name, which might be a password typed into the wrong field. */
-                log_warning("web: failed login from %s: unknown user", client);
+                log_warning("web: failed login from %s: unknown user", login->client);
         if (!right)
                 sleep(FAILED_LOGIN_DELAY_S);
         send(STDIN_FILENO, answer, strlen(answer), MSG_NOSIGNAL);
-        _exit(0);
+        return 0;
 }
 
 int web_start_password_check(const char *name, const char *password, const char *client)
 {
-        int pair[2];
-
         while (running_checks > 0 && waitpid(-1, NULL, WNOHANG) > 0)
                 running_checks--;
         if (running_checks == PASSWORD_CHECKS_MAX)
                 return -EAGAIN;
-        if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) == -1)
-                return -errno;
-        pid_t child = fork();
-        if (child == 0)
-                verify_password_in_child(pair[1], name, password, client);
-        int error = child == -1 ? -errno : 0;
-        close(pair[1]);
-        if (error) {
-                close(pair[0]);
-                return error;
-        }
-        running_checks++;
-        return pair[0];
+        int fd = child_fork_with_socket(verify_password_in_child,
+                                        &(struct login_attempt){name, password, client},
+                                        SOCK_STREAM | SOCK_NONBLOCK, NULL);
+        if (fd >= 0)
+                running_checks++;
+        return fd;
 }

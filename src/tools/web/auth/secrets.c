@@ -2,6 +2,7 @@
  * over a socket pair. */
 #include "tools/web/auth/secrets.h"
 
+#include "base/child/process.h"
 #include "base/system/privilege.h"
 
 #include <errno.h>
@@ -95,30 +96,26 @@ static void run_file_poll_loop(int fd, const char *const path[static SECRET_FILE
         } while (poll(&end, 1, POLL_INTERVAL_MS) == 0);
 }
 
+static int run_helper(int fd, const void *paths)
+{
+        int buffer_size = 2 * SECRET_SIZE_MAX;
+
+        setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &buffer_size, sizeof(buffer_size));
+        dup2(fd, STDIN_FILENO);
+        /* The helper must not hold the listening sockets or the connection to haven-core. */
+        close_range(STDERR_FILENO + 1, ~0U, 0);
+        drop_all_but_read_capability();
+        run_file_poll_loop(STDIN_FILENO, paths);
+        return 0;
+}
+
 int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT])
 {
-        int pair[2], buffer_size = 2 * SECRET_SIZE_MAX;
+        int fd = child_fork_with_socket(run_helper, path, SOCK_SEQPACKET, NULL);
 
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1)
-                return -errno;
-        setsockopt(pair[1], SOL_SOCKET, SO_SNDBUF, &buffer_size, sizeof(buffer_size));
-        pid_t child = fork();
-        if (child == 0) {
-                dup2(pair[1], STDIN_FILENO);
-                /* The helper must not hold the listening sockets or the connection to haven-core. */
-                close_range(STDERR_FILENO + 1, ~0U, 0);
-                drop_all_but_read_capability();
-                run_file_poll_loop(STDIN_FILENO, path);
-                _exit(0);
-        }
-        int error = child == -1 ? -errno : 0;
-        close(pair[1]);
-        if (error) {
-                close(pair[0]);
-                return error;
-        }
-        fcntl(pair[0], F_SETFL, O_NONBLOCK);
-        return pair[0];
+        if (fd >= 0)
+                fcntl(fd, F_SETFL, O_NONBLOCK);
+        return fd;
 }
 
 int web_secrets_receive(int fd, struct secret_update *ret_news)
