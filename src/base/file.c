@@ -20,14 +20,13 @@
 
 ssize_t file_read(const char *path, void *buffer, size_t size)
 {
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
         uint8_t byte;
 
         if (fd == -1)
                 return -errno;
         ssize_t n = io_read_up_to(fd, buffer, size);
         ssize_t excess = n == (ssize_t)size ? io_read_up_to(fd, &byte, 1) : 0;
-        close(fd);
         return excess < 0 ? excess : excess > 0 ? -EFBIG : n;
 }
 

@@ -1,6 +1,8 @@
 /* Writes log messages to standard error or syslog, and buffers them while the receiver is not reading. */
 #include "base/log.h"
 
+#include "base/cleanup.h"
+#include "base/net/socket.h"
 #include "base/text.h"
 
 #include <stdatomic.h>
@@ -9,7 +11,6 @@
 #include <string.h>
 #include <sys/poll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -88,16 +89,10 @@ static bool is_writable(int fd)
  * connects a separate socket to /dev/log and polls that one. */
 static bool can_write_without_blocking(void)
 {
-        const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
-
         if (sink.to_stderr)
                 return is_writable(STDERR_FILENO);
-        int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        bool has_space =
-                fd == -1 || connect(fd, (const struct sockaddr *)&to, sizeof(to)) == -1 || is_writable(fd);
-        if (fd != -1)
-                close(fd);
-        return has_space;
+        auto_close int fd = socket_connect_unix("/dev/log", SOCK_DGRAM | SOCK_NONBLOCK, SPAN_ZERO);
+        return fd < 0 || is_writable(fd);
 }
 
 static void buffer_line(enum log_level level, const char *line)

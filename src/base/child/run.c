@@ -3,6 +3,7 @@
 
 #include "base/child/environment.h"
 #include "base/child/pre_exec.h"
+#include "base/cleanup.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -123,7 +124,7 @@ static bool wait_for_exit(struct child_run *run, int pidfd, int output)
 /* Waits for the program or kills it, and sets `status`. Returns 0 or a negative errno. */
 static int wait_and_reap_child(struct child_run *run, pid_t pid, int output)
 {
-        int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+        auto_close int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         int error = pidfd == -1 ? -errno : 0, status = -1;
         bool ended = !error && wait_for_exit(run, pidfd, output);
 
@@ -134,8 +135,6 @@ static int wait_and_reap_child(struct child_run *run, pid_t pid, int output)
         while (waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
         run->status = ended ? status : -1;
-        if (pidfd != -1)
-                close(pidfd);
         return error;
 }
 

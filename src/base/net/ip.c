@@ -1,10 +1,11 @@
 /* Parses, formats and compares IPv4 and IPv6 addresses, and converts them to and from socket addresses. */
 #include "base/net/ip.h"
 
+#include "base/parse.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 int ip_parse(const char *text, struct ip *ret_ip)
@@ -30,31 +31,11 @@ int ip_parse_prefix(const char *text, struct ip *ret_ip, uint8_t *ret_bits)
         address[n] = '\0';
         if (ip_parse(address, &ip) < 0)
                 return -EINVAL;
-        unsigned long bits = ip_size(&ip) * 8;
-        if (slash) {
-                char *end;
-                if (slash[1] < '0' || slash[1] > '9')
-                        return -EINVAL;
-                unsigned long given = strtoul(slash + 1, &end, 10);
-                if (*end != '\0' || given > bits)
-                        return -EINVAL;
-                bits = given;
-        }
+        uint64_t bits = ip_size(&ip) * 8;
+        if (slash && !number_parse(slash + 1, 0, bits, &bits))
+                return -EINVAL;
         *ret_ip = ip;
         *ret_bits = (uint8_t)bits;
-        return 0;
-}
-
-static int parse_port(const char *text, uint16_t *ret_port)
-{
-        char *rest;
-
-        if (text[0] < '0' || text[0] > '9')
-                return -EINVAL;
-        unsigned long port = strtoul(text, &rest, 10);
-        if (*rest != '\0' || port > UINT16_MAX)
-                return -EINVAL;
-        *ret_port = (uint16_t)port;
         return 0;
 }
 
@@ -68,7 +49,7 @@ int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port)
         if (colon && ((bracket && colon < bracket) || (!bracket && strchr(text, ':') != colon)))
                 colon = NULL;
         size_t n = colon ? (size_t)(colon - text) : strlen(text);
-        if (n >= sizeof(address) || (colon && parse_port(colon + 1, &port) < 0))
+        if (n >= sizeof(address) || (colon && !number_parse_u16(colon + 1, &port)))
                 return -EINVAL;
         memcpy(address, text, n);
         address[n] = '\0';

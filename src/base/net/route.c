@@ -2,6 +2,7 @@
  * `ip route` and `ip rule`. */
 #include "base/net/route.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -16,17 +17,6 @@ static int set_parse_error(char *why, size_t size, const char *text)
 {
         snprintf(why, size, "%s", text);
         return -EINVAL;
-}
-
-static int parse_number(const char *text, uint32_t *ret_number)
-{
-        char *end;
-        unsigned long long n = strtoull(text, &end, 10);
-
-        if (text[0] < '0' || text[0] > '9' || *end != '\0' || n > UINT32_MAX)
-                return -EINVAL;
-        *ret_number = (uint32_t)n;
-        return 0;
 }
 
 /* Splits `text` in place into a NULL-terminated list. Returns false if there are too many words. */
@@ -92,7 +82,7 @@ static int parse_keyword_value(const char *word, const char *value, struct route
                 return 0;
         }
         if (strcmp(word, "metric") == 0 && value) {
-                if (parse_number(value, &r->metric) < 0)
+                if (!number_parse_u32(value, &r->metric))
                         return set_parse_error(
                                 why, size,
                                 "has a metric that is not a number; write, for example, metric 100");
@@ -229,7 +219,7 @@ static int parse_rule_keyword(const char *word, const char *value, struct route_
                                 "characters, and no '/' or ':'");
                 return 0;
         }
-        if (parse_number(value, &r->priority) < 0 || r->priority == 0 || r->priority > RULE_PRIORITY_MAX)
+        if (!number_parse_u32(value, &r->priority) || r->priority == 0 || r->priority > RULE_PRIORITY_MAX)
                 return set_parse_error(why, size, "has an invalid priority; write a number from 1 to 32765");
         return 0;
 }

@@ -5,8 +5,5 @@
 
 ssize_t boot_id_read(char id[static BOOT_ID_SIZE])
 {
-        ssize_t n = file_read("/proc/sys/kernel/random/boot_id", id, BOOT_ID_SIZE - 1);
-
-        id[n > 0 ? n : 0] = '\0';
-        return n;
+        return file_read_text("/proc/sys/kernel/random/boot_id", id, BOOT_ID_SIZE);
 }

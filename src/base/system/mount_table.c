@@ -1,48 +1,16 @@
 /* Parses /proc/PID/mountinfo into a table, and finds mounts by mount point or device. */
 #include "base/system/mount_table.h"
 
+#include "base/file.h"
+
 #include <errno.h>
-#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
-
-#define READ_CHUNK_SIZE 65536
-
-static char *read_whole_file(const char *path, int *ret_error)
-{
-        char *text = NULL;
-        size_t used = 0, size = 0;
-        ssize_t n;
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-        *ret_error = fd == -1 ? -errno : 0;
-        while (!*ret_error) {
-                if (used + READ_CHUNK_SIZE + 1 > size) {
-                        size = 2 * size + READ_CHUNK_SIZE + 1;
-                        text = realloc(text, size);
-                        if (!text)
-                                abort();
-                }
-                n = read(fd, text + used, size - used - 1);
-                if (n == -1 && errno != EINTR)
-                        *ret_error = -errno;
-                if (n == 0)
-                        break;
-                used += n > 0 ? (size_t)n : 0;
-        }
-        if (fd != -1)
-                close(fd);
-        if (*ret_error) {
-                free(text);
-                return NULL;
-        }
-        text[used] = '\0';
-        return text;
-}
 
 /* Decodes octal escapes such as \040 in place. The kernel uses them for spaces, tabs, newlines and
  * backslashes. */
@@ -91,12 +59,13 @@ int mount_table_read(const char *path, struct mount_table *ret_table)
 {
         struct mount_table t = {0};
         size_t lines = 1;
-        int error;
         char *rest, *line;
 
-        t.text = read_whole_file(path, &error);
-        if (!t.text)
-                return error;
+        ssize_t n = file_read_all(path, SSIZE_MAX, &t.text);
+        if (n == -ENOMEM)
+                abort();
+        if (n < 0)
+                return (int)n;
         for (const char *c = t.text; *c; c++)
                 lines += *c == '\n';
         t.entry = calloc(lines, sizeof(*t.entry));

@@ -9,6 +9,7 @@
  * If an entry is removed just as its address arrives, haven-core adds it again with the next lifetime update. */
 #include "net/address/orphans.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "net/address/netlink/interfaces.h"
 #include "net/address/netlink/netlink.h"
@@ -62,12 +63,11 @@ static int collect_entry(const struct nlmsghdr *message, void *user)
         bool is_selector = message->nlmsg_type == RTM_NEWRULE && e.protocol == PROTOCOL_HAVEN_SELECTOR;
         if ((e.protocol != PROTOCOL_HAVEN && !is_selector) || message->nlmsg_len > sizeof(e.message))
                 return MNL_CB_OK;
-        struct entry *item = reallocarray(list->item, list->count + 1, sizeof(*item));
+        struct entry *item = ARRAY_APPEND(list->item, list->count);
         if (!item)
                 return MNL_CB_ERROR;
         memcpy(e.message, message, message->nlmsg_len);
-        list->item = item;
-        list->item[list->count++] = e;
+        *item = e;
         return MNL_CB_OK;
 }
 

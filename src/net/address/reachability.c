@@ -2,6 +2,7 @@
 #include "net/address/reachability.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "net/address/address.h"
 
@@ -264,10 +265,7 @@ void address_set_isolation_callback(struct address *a, address_isolation_fn *on_
 
 static bool is_arp_ignore_zero(const char *device)
 {
-        char path[64 + IFNAMSIZ], value[8];
-
-        text_format(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/arp_ignore", device);
-        return file_read(path, value, sizeof(value)) > 0 && value[0] == '0';
+        return file_read_number(PATH_FORMAT("/proc/sys/net/ipv4/conf/%s/arp_ignore", device), -1) == 0;
 }
 
 /* By default, Linux answers an ARP request for an address on any of its interfaces. */

@@ -2,13 +2,13 @@
  * static library without pulling in the event loop. */
 #include "net/address/remove.h"
 
+#include "base/file.h"
 #include "base/log.h"
+#include "base/path.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/ip.h>
 #include <linux/rtnetlink.h>
-#include <stdio.h>
 #include <unistd.h>
 
 /* The limit for the entries of one IPv4 address on one interface. It ends a race with a program that keeps
@@ -22,15 +22,8 @@ static bool is_not_found_error(int error)
 
 static bool has_promote_secondaries(const struct net_interface *link)
 {
-        char path[64 + IFNAMSIZ], value;
-
-        snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/promote_secondaries", link->name);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd == -1)
-                return false;
-        bool enabled = read(fd, &value, 1) == 1 && value != '0';
-        close(fd);
-        return enabled;
+        return file_read_number(PATH_FORMAT("/proc/sys/net/ipv4/conf/%s/promote_secondaries", link->name),
+                                0) != 0;
 }
 
 /* The sysctl is set through rtnetlink, because /proc/sys is read-only in a container. */

@@ -9,14 +9,13 @@
 #include "net/bgp/query.h"
 
 #include "base/child/sandbox.h"
+#include "base/net/socket.h"
 #include "base/system/privilege.h"
-#include "base/text.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 /* The first pause between two queries of the routing daemon. It is short, so that the announcement of a newly
@@ -57,26 +56,6 @@ static bool parse_arguments(int argc, char **argv, struct monitor_request *r)
         return r->daemon != NULL;
 }
 
-/* Returns a connected socket, or a negative errno. */
-static int connect_to(const char *path)
-{
-        struct sockaddr_un address = {.sun_family = AF_UNIX};
-        const struct timeval limit = {.tv_sec = span_to_ms(BGP_REPLY_TIMEOUT) / 1000};
-
-        if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
-                return -ENAMETOOLONG;
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd == -1)
-                return -errno;
-        if (setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) == 0 &&
-            setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == 0 &&
-            connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
-                return fd;
-        int error = -errno;
-        close(fd);
-        return error;
-}
-
 static bool is_report_changed_or_due(const struct bgp_query *q, const struct monitor_request *r)
 {
         return bgp_report_hash(&q->report) != r->hash || instant_reached(instant_now(), r->until);
@@ -88,7 +67,7 @@ static int connect_to_daemon_with_retry(struct bgp_query *q, const struct monito
 {
         int fd;
 
-        while ((fd = connect_to(r->socket)) < 0) {
+        while ((fd = socket_connect_unix(r->socket, SOCK_STREAM, BGP_REPLY_TIMEOUT)) < 0) {
                 if (fd == -ENOENT || fd == -ECONNREFUSED)
                         bgp_report_fail(&q->report, BGP_STATUS_DOWN, "%s is not running (%s: %s)", q->daemon,
                                         r->socket, strerror(-fd));

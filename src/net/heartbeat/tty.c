@@ -1,14 +1,17 @@
 /* Opens, locks and configures the devices of serial heartbeat links (tty.h). */
 #include "net/heartbeat/tty.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/path.h"
+#include "base/system/proc.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -35,56 +38,31 @@ static speed_t baud_to_speed(int baud)
 
 /* --- Finding other users of the device --- */
 
-static bool process_has_device_open(const char *pid, dev_t device)
+static bool process_has_device_open(pid_t pid, dev_t device)
 {
-        char path[PATH_MAX];
-        bool found = false;
-        struct dirent *e;
+        auto_closedir DIR *dir = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        struct stat st;
 
-        snprintf(path, sizeof(path), "/proc/%s/fd", pid);
-        DIR *dir = opendir(path);
-        if (!dir)
-                return false;
-        while (!found && (e = readdir(dir))) {
-                struct stat st;
-                found = fstatat(dirfd(dir), e->d_name, &st, 0) == 0 && S_ISCHR(st.st_mode) &&
-                        st.st_rdev == device;
-        }
-        closedir(dir);
-        return found;
-}
-
-static void read_process_name(const char *pid, char *name, size_t size)
-{
-        char path[PATH_MAX];
-
-        snprintf(path, sizeof(path), "/proc/%s/comm", pid);
-        FILE *f = fopen(path, "re");
-        if (!f || !fgets(name, (int)size, f))
-                snprintf(name, size, "a program");
-        name[strcspn(name, "\n")] = '\0';
-        if (f)
-                fclose(f);
+        for (const struct dirent *e; (e = directory_next(dir));)
+                if (fstatat(dirfd(dir), e->d_name, &st, 0) == 0 && S_ISCHR(st.st_mode) &&
+                    st.st_rdev == device)
+                        return true;
+        return false;
 }
 
 /* Names the first other process that has the device open. This scans all of /proc, which takes
  * milliseconds. */
 static void find_process_using_device(dev_t device, char owner[static TTY_OWNER_SIZE])
 {
-        DIR *proc = opendir("/proc");
-        struct dirent *e;
+        auto_closedir DIR *proc = opendir("/proc");
         char name[32];
 
-        while (proc && (e = readdir(proc))) {
-                if (e->d_name[0] < '1' || e->d_name[0] > '9' || atoi(e->d_name) == getpid() ||
-                    !process_has_device_open(e->d_name, device))
-                        continue;
-                read_process_name(e->d_name, name, sizeof(name));
-                snprintf(owner, TTY_OWNER_SIZE, "%s (pid %.10s)", name, e->d_name);
-                break;
-        }
-        if (proc)
-                closedir(proc);
+        for (pid_t pid; (pid = proc_next_pid(proc));)
+                if (pid != getpid() && process_has_device_open(pid, device)) {
+                        snprintf(owner, TTY_OWNER_SIZE, "%s (pid %d)",
+                                 proc_read_name(pid, name, sizeof(name)) ? name : "a program", pid);
+                        return;
+                }
 }
 
 /* --- Exclusive access --- */

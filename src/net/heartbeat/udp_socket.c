@@ -1,6 +1,7 @@
 /* Socket options and binding for the UDP heartbeat links (udp_socket.h). */
 #include "net/heartbeat/udp_socket.h"
 
+#include "base/cleanup.h"
 #include "base/net/vrf.h"
 
 #include <assert.h>
@@ -247,12 +248,10 @@ bool udp_socket_has_stale_interface(int fd, const struct ip *own)
 
 bool udp_address_is_local(const struct ip *ip)
 {
-        int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return true; /* The test cannot be made, so assume that the address exists. */
         vrf_bind(fd, vrf_for_local_address(ip));
-        bool here = bind_to_address(fd, ip, 0, 0) != -EADDRNOTAVAIL;
-        close(fd);
-        return here;
+        return bind_to_address(fd, ip, 0, 0) != -EADDRNOTAVAIL;
 }

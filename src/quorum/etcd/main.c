@@ -7,6 +7,7 @@
  * bytes of the value. Only haven-core starts the program, which exits when haven-core closes the socket. */
 #include "base/child/sandbox.h"
 #include "base/compat/curl_compat.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
@@ -374,20 +375,16 @@ static int load_tls_file(const char *path, struct tls_file *f)
 {
         if (!path[0])
                 return 0;
-        FILE *from = fopen(path, "re");
-        char *bytes = malloc(TLS_FILE_SIZE_MAX);
-        size_t n = from && bytes ? fread(bytes, 1, TLS_FILE_SIZE_MAX, from) : 0;
-
-        if (from)
-                fclose(from);
-        if (n == 0 || n == TLS_FILE_SIZE_MAX) {
+        char *bytes;
+        ssize_t n = file_read_all(path, TLS_FILE_SIZE_MAX - 1, &bytes);
+        if (n <= 0) {
                 log_error(
                         "etcd: cannot read %s, a TLS certificate or key file of the arbiter; check that the file exists, is readable and is not empty",
                         path);
                 free(bytes);
                 return -EIO;
         }
-        f->blob = (struct curl_blob){.data = bytes, .len = n, .flags = CURL_BLOB_NOCOPY};
+        f->blob = (struct curl_blob){.data = bytes, .len = (size_t)n, .flags = CURL_BLOB_NOCOPY};
         return 0;
 }
 

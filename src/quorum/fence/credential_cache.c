@@ -3,6 +3,7 @@
 #include "quorum/fence/credential_cache.h"
 
 #include "base/child/worker.h"
+#include "base/cleanup.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "quorum/fence/stonith.h"
@@ -54,7 +55,7 @@ static void list_free(struct entry_list *l)
 static int read_password(struct fence_cache_entry *k)
 {
         const char *path = k->key.password_file;
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         struct stat st;
         ssize_t n = 0;
 
@@ -63,11 +64,8 @@ static int read_password(struct fence_cache_entry *k)
                 int error = errno;
                 text_format(k->text, FENCE_CACHE_TEXT_SIZE, "cannot read password file %.90s: %s", path,
                             strerror(error));
-                if (fd != -1)
-                        close(fd);
                 return -error;
         }
-        close(fd);
         if (!S_ISREG(st.st_mode) || st.st_mode & 077 || (st.st_uid != 0 && st.st_uid != geteuid())) {
                 text_format(
                         k->text, FENCE_CACHE_TEXT_SIZE,

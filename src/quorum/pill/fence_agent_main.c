@@ -10,6 +10,7 @@
 #include "quorum/disk/device.h"
 #include "quorum/pill/format.h"
 
+#include "base/cleanup.h"
 #include "cluster/timing/timing.h"
 
 #include <errno.h>
@@ -137,13 +138,12 @@ static int pill_write(const struct pill_agent *g, const struct poison_pill *pill
 {
         const struct pill_agent_params *t = g->params;
         struct pill_table pills;
-        int lock = open(t->lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600), error = 0;
+        auto_close int lock = open(t->lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
         if (lock == -1 || flock(lock, LOCK_EX) == -1)
-                error = -errno;
-        if (!error)
-                error = disk_device_read(&g->device, pill_table_offset((uint8_t)t->self), io_block,
-                                         sizeof(io_block));
+                return -errno;
+        int error =
+                disk_device_read(&g->device, pill_table_offset((uint8_t)t->self), io_block, sizeof(io_block));
         if (!error && pill) {
                 if (pill_table_decode(io_block, g->header.uuid, (uint8_t)t->self, &t->keys, &pills) !=
                     DISK_OK)
@@ -154,8 +154,6 @@ static int pill_write(const struct pill_agent *g, const struct poison_pill *pill
         if (!error)
                 error = disk_device_write(&g->device, pill_table_offset((uint8_t)t->self), io_block,
                                           sizeof(io_block));
-        if (lock != -1)
-                close(lock);
         return error;
 }
 

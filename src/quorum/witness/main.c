@@ -3,6 +3,7 @@
 #include "quorum/witness/witness_internal.h"
 
 #include "base/child/sandbox.h"
+#include "base/directory.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "state/supervisor_ipc.h"
@@ -126,11 +127,8 @@ static int prepare_directories(struct witness_process *p)
         uid_t uid;
         gid_t gid;
 
-        if (mkdir(p->state_dir, 0700) == -1 && errno != EEXIST)
-                return -errno;
-        if (mkdir(p->run_dir, 0755) == -1 && errno != EEXIST)
-                return -errno;
-        if (chdir(p->state_dir) == -1)
+        if (directory_create(p->state_dir, 0700) < 0 || directory_create(p->run_dir, 0755) < 0 ||
+            chdir(p->state_dir) == -1)
                 return -errno;
         if (geteuid() != 0)
                 return 0;

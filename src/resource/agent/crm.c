@@ -5,6 +5,9 @@
  *
  * A failed query has its own exit status, so that an agent never mistakes the failure for an attribute that
  * is not set. */
+#include "base/cleanup.h"
+#include "base/net/socket.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -15,7 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #define EXIT_NO_ATTRIBUTE 6   /* Pacemaker's exit status for an attribute that does not exist. */
@@ -58,16 +60,13 @@ static void __attribute__((noreturn)) fail_query(const struct crm_tool_invocatio
 static char *query_core(const struct crm_tool_invocation *c, const char *question)
 {
         static char text[REPLY_SIZE + 1];
-        struct sockaddr_un at = {.sun_family = AF_UNIX};
-        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+        auto_close int fd =
+                socket_connect_unix(PATH_FORMAT("%s/socket", c->directory), SOCK_SEQPACKET, SPAN_ZERO);
 
-        text_format(at.sun_path, sizeof(at.sun_path), "%s/socket", c->directory);
-        if (fd == -1 || connect(fd, (struct sockaddr *)&at, sizeof(at)) == -1 ||
-            send(fd, question, strlen(question), MSG_NOSIGNAL) == -1)
-                fail_query(c, strerror(errno));
+        if (fd < 0 || send(fd, question, strlen(question), MSG_NOSIGNAL) == -1)
+                fail_query(c, strerror(fd < 0 ? -fd : errno));
         struct pollfd p = {.fd = fd, .events = POLLIN};
         ssize_t n = poll(&p, 1, QUERY_TIMEOUT_MS) == 1 ? recv(fd, text, REPLY_SIZE, 0) : 0;
-        close(fd);
         if (n <= 0)
                 fail_query(c, n == 0 ? "timed out" : strerror(errno));
         text[n] = '\0';

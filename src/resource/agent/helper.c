@@ -2,6 +2,7 @@
  * haven-core parses. */
 #include "resource/agent/helper.h"
 
+#include "base/directory.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 
@@ -69,19 +70,12 @@ void agent_exit_degraded(const char *code, const char *format, ...)
 
 bool agent_make_directories(const char *path)
 {
-        char part[512];
         struct stat st;
 
         if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
                 return false;
-        text_copy(part, sizeof(part), path);
-        for (char *c = part + 1; *c; c++)
-                if (*c == '/') {
-                        *c = '\0';
-                        (void)mkdir(part, 0755);
-                        *c = '/';
-                }
-        if (mkdir(part, 0755) == 0)
+        directory_create_parents(path);
+        if (mkdir(path, 0755) == 0)
                 return true;
         agent_fail(AGENT_INVALID_ARGUMENTS, "cannot create directory %s: %s", path,
                    errno == EEXIST ? "a file with this name exists and is not a directory" : strerror(errno));

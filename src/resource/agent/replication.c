@@ -6,7 +6,9 @@
 #include "base/child/account.h"
 #include "base/child/run.h"
 #include "base/child/sandbox.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/agent/helper.h"
@@ -109,7 +111,7 @@ static void print_answer(bool empty, const char *history, unsigned long long off
 
 static void set_redis_password(const char *config)
 {
-        FILE *file = fopen(config, "re");
+        auto_fclose FILE *file = file_open_stream(config);
         char line[1024], password[1024];
 
         while (file && fgets(line, sizeof(line), file))
@@ -117,8 +119,6 @@ static void set_redis_password(const char *config)
                     sscanf(line, " requirepass '%1023[^']", password) == 1 ||
                     sscanf(line, " requirepass %1023s", password) == 1)
                         setenv("REDISCLI_AUTH", password, 1);
-        if (file)
-                fclose(file);
 }
 
 static void ask_redis(void)
@@ -181,10 +181,9 @@ static void read_postgresql_control_file(char *program, char *data)
 /* Sets PGHOST to the directory of the server's socket, which is the fifth line of postmaster.pid. */
 static void find_postgresql_socket(const char *data)
 {
-        char path[PATH_MAX], text[2 * PATH_MAX] = "", *rest = text, *line = NULL;
+        char text[2 * PATH_MAX] = "", *rest = text, *line = NULL;
 
-        text_format(path, sizeof(path), "%s/postmaster.pid", data);
-        (void)file_read(path, text, sizeof(text) - 1);
+        (void)file_read(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text) - 1);
         for (int i = 0; i < 5; i++)
                 line = strsep(&rest, "\n");
         setenv("PGHOST", get_parameter("pghost", line && line[0] ? line : "localhost"), 1);

@@ -2,23 +2,16 @@
  * table even if forwarding is disabled, and reports no error. */
 #include "resource/director/director_internal.h"
 
+#include "base/file.h"
 #include "base/text.h"
 
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 /* Returns whether the sysctl file contains 0. An unreadable setting is not treated as an error. */
 static bool is_sysctl_off(const char *setting)
 {
-        int fd = open(setting, O_RDONLY | O_CLOEXEC);
-        char digit = '1';
-
-        if (fd == -1)
-                return false;
-        ssize_t n = read(fd, &digit, 1);
-        close(fd);
-        return n == 1 && digit == '0';
+        return file_read_number(setting, 1) == 0;
 }
 
 /* Returns a NAT server of this address family that is on another machine and so requires forwarding, or

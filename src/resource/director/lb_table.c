@@ -2,6 +2,8 @@
  * differences between tables. */
 #include "resource/director/lb_table.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -53,20 +55,6 @@ static int compare_servers(const void *one, const void *two)
         return lb_server_compare(one, two);
 }
 
-/* Makes room for one more element, and returns the array. Returns NULL if out of memory, in which case the
- * array is unchanged. */
-static void *grow_array(void *array, size_t *capacity, size_t count, size_t size)
-{
-        size_t wanted = *capacity ? 2 * *capacity : 8;
-
-        if (count < *capacity)
-                return array;
-        void *grown = reallocarray(array, wanted, size);
-        if (grown)
-                *capacity = wanted;
-        return grown;
-}
-
 void lb_table_free(struct lb_table *t)
 {
         for (size_t i = 0; i < t->count; i++)
@@ -77,11 +65,8 @@ void lb_table_free(struct lb_table *t)
 
 struct virtual_service *lb_table_add_service(struct lb_table *t, const struct virtual_service *s)
 {
-        struct virtual_service *grown = grow_array(t->service, &t->capacity, t->count, sizeof(*grown));
-
-        if (!grown)
+        if (!ARRAY_RESERVE(t->service, t->capacity, t->count + 1))
                 return NULL;
-        t->service = grown;
         struct virtual_service *added = &t->service[t->count++];
         *added = *s;
         added->server = NULL;
@@ -105,11 +90,8 @@ int lb_table_add_with_servers(struct lb_table *t, struct virtual_service *s)
 
 int lb_service_add_server(struct virtual_service *s, const struct real_server *r)
 {
-        struct real_server *grown = grow_array(s->server, &s->capacity, s->count, sizeof(*grown));
-
-        if (!grown)
+        if (!ARRAY_RESERVE(s->server, s->capacity, s->count + 1))
                 return -ENOMEM;
-        s->server = grown;
         struct real_server *added = &s->server[s->count++];
         *added = *r;
         if (added->forward != FORWARD_MASQ && !s->key.mark)

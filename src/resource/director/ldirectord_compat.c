@@ -6,6 +6,8 @@
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/child/worker.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -65,15 +67,12 @@ static void add_maintenance_entry(const char *file, struct maintenance_dir *to)
 
 static void read_maintenance_dir(struct maintenance_dir *to)
 {
-        DIR *dir = opendir(to->directory);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(to->directory);
 
         to->unreadable = !dir && errno != ENOENT;
-        while (dir && (entry = readdir(dir)))
+        for (const struct dirent *entry; (entry = directory_next(dir));)
                 if (entry->d_name[0] != '.')
                         add_maintenance_entry(entry->d_name, to);
-        if (dir)
-                closedir(dir);
 }
 
 struct maintenance_dir_list {

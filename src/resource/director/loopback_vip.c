@@ -3,12 +3,12 @@
 #include "resource/director/loopback_vip.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "net/address/netlink/interfaces.h"
 #include "net/address/netlink/netlink.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -124,42 +124,22 @@ static const char *get_sysctl_interface(const struct loopback_vip *l)
         return l->device[0] ? l->device : "all";
 }
 
-static int open_sysctl(const char *scope, const char *name, int flags)
-{
-        char path[128];
-
-        snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/%s", scope, name);
-        int fd = open(path, flags | O_CLOEXEC);
-        return fd == -1 ? -errno : fd;
-}
-
 static int read_sysctl(const char *scope, const char *name, long *ret_value)
 {
         char text[32];
-        int fd = open_sysctl(scope, name, O_RDONLY);
+        int error =
+                file_read_line(PATH_FORMAT("/proc/sys/net/ipv4/conf/%s/%s", scope, name), text, sizeof(text));
 
-        if (fd < 0)
-                return fd;
-        ssize_t n = read(fd, text, sizeof(text) - 1);
-        int error = n == -1 ? -errno : 0;
-        close(fd);
-        if (error)
-                return error;
-        text[n] = '\0';
         *ret_value = strtol(text, NULL, 10);
-        return 0;
+        return error;
 }
 
 static int write_sysctl(const char *scope, const char *name, long value)
 {
         char text[32];
-        int n = snprintf(text, sizeof(text), "%ld\n", value), fd = open_sysctl(scope, name, O_WRONLY);
 
-        if (fd < 0)
-                return fd;
-        int error = write(fd, text, (size_t)n) == -1 ? -errno : 0;
-        close(fd);
-        return error;
+        snprintf(text, sizeof(text), "%ld\n", value);
+        return file_write_value(PATH_FORMAT("/proc/sys/net/ipv4/conf/%s/%s", scope, name), text);
 }
 
 static bool is_sysctl_saved(const struct saved_state *k, const char *scope, const char *name)

@@ -2,6 +2,7 @@
  * functions can block, so haven-core calls them in a worker thread during a reload. */
 #include "resource/director/plan.h"
 
+#include "base/array.h"
 #include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -207,16 +208,13 @@ struct ldirectord_callbacks plan_parser_callbacks(const char *path)
 /* Appends an entry for the file to the plan. Returns NULL if out of memory. */
 static struct plan_file *add_file(struct director_plan *to, const char *path)
 {
-        struct plan_file *file = reallocarray(to->file, to->file_count + 1, sizeof(*file));
+        char *copy = strdup(path);
+        struct plan_file *file = copy ? ARRAY_APPEND(to->file, to->file_count) : NULL;
 
-        if (!file)
-                return NULL;
-        to->file = file;
-        file += to->file_count;
-        *file = (struct plan_file){.path = strdup(path)};
-        if (!file->path)
-                return NULL;
-        to->file_count++;
+        if (file)
+                file->path = copy;
+        else
+                free(copy);
         return file;
 }
 

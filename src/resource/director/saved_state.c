@@ -2,7 +2,9 @@
  * saved_state.h. */
 #include "resource/director/saved_state.h"
 
+#include "base/array.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -35,26 +37,10 @@ int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port
                 return 0;
         if (d->count == DRAINS_MAX)
                 return -ENOSPC;
-        if (d->count == d->capacity) {
-                size_t capacity = d->capacity ? 2 * d->capacity : 16;
-                struct drain_entry *grown = reallocarray(d->server, capacity, sizeof(*grown));
-                if (!grown)
-                        return -ENOMEM;
-                d->server = grown;
-                d->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(d->server, d->capacity, d->count + 1))
+                return -ENOMEM;
         d->server[d->count++] = (struct drain_entry){.ip = *ip, .port = port, .exception = !drain};
         return 0;
-}
-
-static int parse_number(const char *text, unsigned long maximum, unsigned long *ret_number)
-{
-        char *rest;
-
-        if (text[0] < '0' || text[0] > '9')
-                return -EINVAL;
-        *ret_number = strtoul(text, &rest, 10);
-        return *rest || *ret_number > maximum ? -EINVAL : 0;
 }
 
 int lb_service_key_parse(const char *text, struct lb_service_key *ret_key)
@@ -62,16 +48,15 @@ int lb_service_key_parse(const char *text, struct lb_service_key *ret_key)
         static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
         const char *blank = strchr(text, ' ');
         struct lb_service_key key = {0};
-        unsigned long mark = 0;
+        uint32_t mark;
 
         if (!blank)
                 return -EINVAL;
         size_t n = (size_t)(blank - text);
         if (!strncmp(text, "mark ", 5) || !strncmp(text, "mark6 ", 6)) {
-                if (parse_number(blank + 1, UINT32_MAX, &mark) < 0 || mark == 0)
+                if (!number_parse_u32(blank + 1, &mark) || mark == 0)
                         return -EINVAL;
-                *ret_key = (struct lb_service_key){.family = n == 5 ? AF_INET6 : AF_INET,
-                                                   .mark = (uint32_t)mark};
+                *ret_key = (struct lb_service_key){.family = n == 5 ? AF_INET6 : AF_INET, .mark = mark};
                 return 0;
         }
         for (size_t i = 0; i < ARRAY_SIZE(protocols); i++) {

@@ -2,6 +2,8 @@
  * messages. Both tables are sorted, so they can be compared like a merge. See lb_table.h. */
 #include "resource/director/lb_table.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -17,14 +19,8 @@ void lb_change_list_free(struct lb_change_list *c)
 static int append_change(struct lb_change_list *to, enum lb_change_type kind,
                          const struct virtual_service *service, const struct real_server *server)
 {
-        if (to->count == to->capacity) {
-                size_t capacity = to->capacity ? 2 * to->capacity : 16;
-                struct lb_change *grown = reallocarray(to->change, capacity, sizeof(*grown));
-                if (!grown)
-                        return -ENOMEM;
-                to->change = grown;
-                to->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(to->change, to->capacity, to->count + 1))
+                return -ENOMEM;
         to->change[to->count++] = (struct lb_change){.type = kind, .service = service, .server = server};
         return 0;
 }

@@ -2,11 +2,12 @@
  * enabled one, so that haven never disables a sysctl that the administrator has set. */
 #include "resource/engine/nonlocal_bind.h"
 
+#include "base/file.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/engine/group/group_internal.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
@@ -47,34 +48,15 @@ static const char *marker_file_path(const struct resource_context *w, const char
         return path;
 }
 
-static int open_sysctl(const char *family, int flags)
-{
-        char path[64];
-
-        text_format(path, sizeof(path), "/proc/sys/net/%s/ip_nonlocal_bind", family);
-        return open(path, flags | O_CLOEXEC);
-}
-
 /* Writes `digit` to the ip_nonlocal_bind sysctl of an address family. Returns 0 or a negative errno. */
 static int write_sysctl(const char *family, const char *digit)
 {
-        int fd = open_sysctl(family, O_WRONLY);
-        int error = fd == -1 || write(fd, digit, 1) == -1 ? -errno : 0;
-
-        if (fd != -1)
-                close(fd);
-        return error;
+        return file_write_value(PATH_FORMAT("/proc/sys/net/%s/ip_nonlocal_bind", family), digit);
 }
 
 static bool is_sysctl_disabled(const char *family)
 {
-        char value = '1';
-        int fd = open_sysctl(family, O_RDONLY);
-        bool disabled = fd != -1 && read(fd, &value, 1) == 1 && value == '0';
-
-        if (fd != -1)
-                close(fd);
-        return disabled;
+        return file_read_number(PATH_FORMAT("/proc/sys/net/%s/ip_nonlocal_bind", family), 1) == 0;
 }
 
 static void enable_sysctl(const struct resource_context *w, const char *family)
@@ -84,10 +66,9 @@ static void enable_sysctl(const struct resource_context *w, const char *family)
 
         if (!is_sysctl_disabled(family))
                 return;
-        int fd = open(marker_file_path(w, family, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-        int error = fd == -1 ? -errno : write_sysctl(family, "1");
-        if (fd != -1)
-                close(fd);
+        int error = file_write_text(marker_file_path(w, family, path), "", 0600);
+        if (!error)
+                error = write_sysctl(family, "1");
         if (!error)
                 return;
         unlink(path);

@@ -3,6 +3,8 @@
 #include "resource/engine/prerequisites_probe.h"
 
 #include "base/child/account.h"
+#include "base/cleanup.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -53,11 +55,9 @@ set_failure_cause(struct prerequisites_probe *p, const char *format, ...)
 
 static bool is_path_within(const char *path, const char *directory)
 {
-        size_t n = strlen(directory);
+        bool is_root = directory[strspn(directory, "/")] == '\0';
 
-        while (n > 0 && directory[n - 1] == '/')
-                n--;
-        return n > 0 && strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
+        return !is_root && path_is_within(path, directory);
 }
 
 static bool is_path_within_any(const char *path, char *const *directories)
@@ -274,14 +274,12 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
          * would include haven-core. */
         if (l.skipped || (p->may_have_unknown_mounts && p->is_active && !is_system_path(l.path)))
                 return true;
-        int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        auto_close int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) /* A binary can be executable without being readable. */
                 return errno == EACCES || set_failure_cause(p, "cannot read %s: %s", path, strerror(errno));
         ssize_t n = read(fd, head, SHEBANG_SIZE);
-        int error = errno;
-        close(fd);
         if (n == -1)
-                return set_failure_cause(p, "cannot read %s: %s", path, strerror(error));
+                return set_failure_cause(p, "cannot read %s: %s", path, strerror(errno));
         head[n] = '\0';
         if (strncmp(head, "#!", 2) == 0) {
                 head[strcspn(head, "\n")] = '\0';

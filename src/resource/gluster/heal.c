@@ -2,6 +2,7 @@
  * are connected and up to date. */
 #include "resource/gluster/gluster.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -18,14 +19,6 @@ static int find_brick_node(const struct gluster_params *w, const char *brick)
                         return (int)i;
         }
         return -1;
-}
-
-/* Returns the rest of `line` if it begins with `mark`, and NULL otherwise. */
-static const char *skip_prefix(const char *line, const char *mark)
-{
-        size_t n = strlen(mark);
-
-        return strncmp(line, mark, n) == 0 ? line + n : NULL;
 }
 
 /* Moves `node` forward to index `place`, shifting the nodes in between back by one. */
@@ -50,7 +43,7 @@ void gluster_parse_brick_nodes(struct gluster_params *w, const char *info)
         size_t place = 0;
 
         for (const char *line = info; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
-                const char *message = skip_prefix(line, "Brick");
+                const char *message = text_skip_prefix(line, "Brick");
                 const char *brick =
                         message && isdigit((unsigned char)*message) ? strstr(message, ": ") : NULL;
                 int node = brick && place < BRICK_COUNT ? find_brick_node(w, brick + 2) : -1;
@@ -80,14 +73,14 @@ bool gluster_parse_heal_status(const struct gluster_params *w, const char *text,
         for (const char *line = text, *end; *line; line = *end ? end + 1 : end) {
                 const char *message;
                 end = line + strcspn(line, "\n");
-                if ((message = skip_prefix(line, "Brick "))) {
+                if ((message = text_skip_prefix(line, "Brick "))) {
                         node = find_brick_node(w, message);
                         copies++;
-                } else if ((message = skip_prefix(line, "Status: ")) && node >= 0) {
-                        ret->offline[node] = !skip_prefix(message, "Connected");
-                } else if ((message = skip_prefix(line, "Total Number of entries: "))) {
+                } else if ((message = text_skip_prefix(line, "Status: ")) && node >= 0) {
+                        ret->offline[node] = !text_skip_prefix(message, "Connected");
+                } else if ((message = text_skip_prefix(line, "Total Number of entries: "))) {
                         update_maximum(&ret->unhealed_files, message);
-                } else if ((message = skip_prefix(line, "Number of entries in split-brain: "))) {
+                } else if ((message = text_skip_prefix(line, "Number of entries in split-brain: "))) {
                         update_maximum(&ret->split_brain_files, message);
                 }
         }

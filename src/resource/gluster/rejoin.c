@@ -6,6 +6,8 @@
  * from the brick, so that the empty brick is not mistaken for a complete one. */
 #include "resource/gluster/gluster.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -39,16 +41,14 @@ struct peer_query_result {
 
 static bool is_directory_empty(const char *path)
 {
-        DIR *d = opendir(path);
-        bool empty = true;
+        auto_closedir DIR *d = opendir(path);
 
         if (!d)
                 return errno == ENOENT;
-        for (struct dirent *e; empty && (e = readdir(d));)
-                empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
-                        strcmp(e->d_name, "lost+found") == 0;
-        closedir(d);
-        return empty;
+        for (const struct dirent *e; (e = directory_next(d));)
+                if (strcmp(e->d_name, "lost+found") != 0)
+                        return false;
+        return true;
 }
 
 /* --- Querying the other nodes --- */
@@ -211,9 +211,8 @@ static void fail_brick_not_empty(const struct gluster_params *w)
 static bool is_own_uuid(const char *uuid)
 {
         char text[4096];
-        ssize_t n = file_read(GLUSTERD_STATE_DIR "/glusterd.info", text, sizeof(text) - 1);
 
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(GLUSTERD_STATE_DIR "/glusterd.info", text, sizeof(text));
         return uuid[0] && strstr(text, uuid);
 }
 

@@ -3,11 +3,14 @@
 #include "resource/gluster/gluster.h"
 
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -89,11 +92,8 @@ void gluster_daemon_start_locked(void)
 static const char *read_process_cgroup(const char *pid, char path[static PATH_MAX])
 {
         static char text[PATH_MAX];
-        char file[64];
 
-        snprintf(file, sizeof(file), "/proc/%.20s/cgroup", pid);
-        ssize_t n = file_read(file, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(PATH_FORMAT("/proc/%.20s/cgroup", pid), text, sizeof(text));
         const char *at = strstr(text, "0::");
         snprintf(path, PATH_MAX, "%.*s", at ? (int)strcspn(at + 3, "\n") : 0, at ? at + 3 : "");
         return path;
@@ -119,31 +119,24 @@ struct gluster_process {
 
 static bool is_helper_starting_volume(const struct gluster_process *p)
 {
-        char file[64], words[PATH_MAX];
+        char words[PATH_MAX];
 
         if (strcmp(p->name, "haven-gluster") != 0)
                 return false;
-        snprintf(file, sizeof(file), "/proc/%.20s/cmdline", p->pid);
-        ssize_t n = file_read(file, words, sizeof(words) - 2);
+        ssize_t n = file_read(PATH_FORMAT("/proc/%.20s/cmdline", p->pid), words, sizeof(words) - 2);
         words[n > 0 ? n : 0] = words[n > 0 ? n + 1 : 1] = '\0';
         return strcmp(words + strlen(words) + 1, "start") == 0;
 }
 
 static bool next_gluster_process(DIR *proc, struct gluster_process *ret)
 {
-        char file[64], own[PATH_MAX];
-        const struct dirent *e;
+        char own[PATH_MAX];
 
         read_process_cgroup("self", own);
-        while (proc && (e = readdir(proc))) {
-                if (!isdigit((unsigned char)e->d_name[0]))
-                        continue;
-                text_format(ret->pid, sizeof(ret->pid), "%s", e->d_name);
-                snprintf(file, sizeof(file), "/proc/%.20s/comm", ret->pid);
-                ssize_t n = file_read(file, ret->name, sizeof(ret->name) - 1);
-                ret->name[n > 0 ? n : 0] = '\0';
-                ret->name[strcspn(ret->name, "\n")] = '\0';
-                if (strncmp(ret->name, "gluster", 7) != 0 && !is_helper_starting_volume(ret))
+        for (pid_t pid; (pid = proc_next_pid(proc));) {
+                text_format(ret->pid, sizeof(ret->pid), "%d", pid);
+                proc_read_name(pid, ret->name, sizeof(ret->name));
+                if (!text_starts_with(ret->name, "gluster") && !is_helper_starting_volume(ret))
                         continue;
                 ret->in_sibling_cgroup = is_sibling_cgroup(read_process_cgroup(ret->pid, ret->cgroup), own);
                 if (ret->in_sibling_cgroup || (own[0] && strcmp(ret->cgroup, own) == 0))
@@ -157,7 +150,7 @@ static bool next_gluster_process(DIR *proc, struct gluster_process *ret)
  * processes in this volume's cgroup. */
 static int signal_processes(int number, bool daemon)
 {
-        DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = opendir("/proc");
         struct gluster_process p;
         int count = 0;
 
@@ -168,8 +161,6 @@ static int signal_processes(int number, bool daemon)
                 kill((pid_t)strtol(p.pid, NULL, 10), number);
                 count++;
         }
-        if (proc)
-                closedir(proc);
         return count;
 }
 
@@ -191,15 +182,13 @@ bool gluster_daemon_stop(void)
 /* Finds the cgroup of another volume that is mounted (it has a client process) or is being started. */
 static bool find_sibling_cgroup(char cgroup[static PATH_MAX])
 {
-        DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = opendir("/proc");
         struct gluster_process p;
         bool found = false;
 
         while (!found && next_gluster_process(proc, &p))
                 found = p.in_sibling_cgroup &&
                         (strcmp(p.name, "glusterfs") == 0 || is_helper_starting_volume(&p));
-        if (proc)
-                closedir(proc);
         snprintf(cgroup, PATH_MAX, "%s", found ? p.cgroup : "");
         return found;
 }
@@ -207,7 +196,7 @@ static bool find_sibling_cgroup(char cgroup[static PATH_MAX])
 static void move_processes_to_cgroup(const char *cgroup)
 {
         char path[PATH_MAX + 64];
-        DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = opendir("/proc");
         struct gluster_process p;
 
         snprintf(path, sizeof(path), "/sys/fs/cgroup%s/cgroup.procs", cgroup);
@@ -220,8 +209,6 @@ static void move_processes_to_cgroup(const char *cgroup)
                                 strerror(errno));
                 close(fd);
         }
-        if (proc)
-                closedir(proc);
 }
 
 void gluster_stop_or_move_processes(void)

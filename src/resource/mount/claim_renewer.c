@@ -3,7 +3,7 @@
 #include "resource/mount/reservation.h"
 
 #include "base/child/process.h"
-#include "base/text.h"
+#include "base/path.h"
 #include "resource/agent/agent.h"
 #include "resource/mount/disk_heartbeat.h"
 
@@ -51,10 +51,7 @@ void claim_release(const struct mount_params *w)
  * process holds a lock on the file while it runs. */
 static int open_pid_file(const struct mount_params *w)
 {
-        char path[PATH_MAX];
-
-        text_format(path, sizeof(path), "%s.keeper", w->state_path);
-        return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        return open(PATH_FORMAT("%s.keeper", w->state_path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
 static int run_renewal_loop(const void *user)

@@ -2,8 +2,12 @@
 #include "resource/mount/holders.h"
 
 #include "base/child/process.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/system/mount_table.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/mount/subtree.h"
 #include "resource/mount/unix_sockets.h"
@@ -32,10 +36,8 @@ static ino_t cached_namespace;
 static ino_t get_mount_namespace(pid_t pid)
 {
         struct stat st;
-        char path[PROC_PATH_SIZE];
 
-        snprintf(path, sizeof(path), "/proc/%d/ns/mnt", pid);
-        return stat(path, &st) == 0 ? st.st_ino : 0;
+        return stat(PATH_FORMAT("/proc/%d/ns/mnt", pid), &st) == 0 ? st.st_ino : 0;
 }
 
 /* Returns the mounts of `device`, and the mounts below them, in the mount namespace of process `pid`. The
@@ -58,25 +60,19 @@ static const struct mount_subtree *get_process_mount_subtree(pid_t pid, dev_t de
 
 static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *v)
 {
-        char path[PROC_PATH_SIZE], text[1024];
-        struct dirent *entry;
+        char text[1024];
         bool found = false;
 
-        snprintf(path, sizeof(path), "/proc/%d/fdinfo", pid);
-        DIR *d = opendir(path);
-        while (d && !found && (entry = readdir(d))) {
-                int fd = openat(dirfd(d), entry->d_name, O_RDONLY | O_CLOEXEC);
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fdinfo", pid));
+        for (const struct dirent *entry; !found && (entry = directory_next(d));) {
+                auto_close int fd = openat(dirfd(d), entry->d_name, O_RDONLY | O_CLOEXEC);
                 ssize_t n = fd == -1 ? -1 : read(fd, text, sizeof(text) - 1);
-                if (fd != -1)
-                        close(fd);
                 if (n <= 0)
                         continue;
                 text[n] = '\0';
                 const char *id = strstr(text, "mnt_id:");
                 found = id && subtree_has_mount_id(v, atoi(id + strlen("mnt_id:")));
         }
-        if (d)
-                closedir(d);
         return found;
 }
 
@@ -95,12 +91,11 @@ static bool is_in_submount(const struct mount_subtree *v, dev_t device, const ch
  * in one of the mounts of `v`. `v` may be NULL. */
 static bool has_mapped_file_on_device(pid_t pid, dev_t device, const struct mount_subtree *v)
 {
-        char path[PROC_PATH_SIZE], line[PATH_MAX + 128];
+        char line[PATH_MAX + 128];
         unsigned major, minor;
         bool found = false;
 
-        snprintf(path, sizeof(path), "/proc/%d/maps", pid);
-        FILE *maps = fopen(path, "re");
+        FILE *maps = fopen(PATH_FORMAT("/proc/%d/maps", pid), "re");
         while (maps && !found && fgets(line, sizeof(line), maps))
                 found = sscanf(line, "%*s %*s %*s %x:%x", &major, &minor) == 2 &&
                         (makedev(major, minor) == device ||
@@ -154,20 +149,16 @@ static bool uses_file_system(pid_t pid, dev_t device)
  * without mounting it. */
 static bool has_block_device_open(pid_t pid, dev_t device)
 {
-        char path[PROC_PATH_SIZE], target[sizeof("/dev/") - 1];
-        struct dirent *entry;
+        char target[sizeof("/dev/") - 1];
         struct statx st;
         bool found = false;
 
-        snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-        DIR *d = opendir(path);
-        while (d && !found && (entry = readdir(d)))
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        for (const struct dirent *entry; !found && (entry = directory_next(d));)
                 found = readlinkat(dirfd(d), entry->d_name, target, sizeof(target)) == sizeof(target) &&
                         memcmp(target, "/dev/", sizeof(target)) == 0 &&
                         statx(dirfd(d), entry->d_name, AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 &&
                         S_ISBLK(st.stx_mode) && makedev(st.stx_rdev_major, st.stx_rdev_minor) == device;
-        if (d)
-                closedir(d);
         return found;
 }
 
@@ -184,50 +175,36 @@ static bool is_path_on_device(int directory, const char *name, dev_t device)
 /* Returns true if the process uses a lazily unmounted file system, which appears in no mount table. */
 static bool uses_detached_mount(pid_t pid, dev_t device)
 {
-        char path[PROC_PATH_SIZE];
-        struct dirent *entry;
-
-        snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-        DIR *d = opendir(path);
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
         if (!d)
                 return false;
         bool found = is_path_on_device(dirfd(d), "../cwd", device) ||
                      is_path_on_device(dirfd(d), "../root", device);
-        while (!found && (entry = readdir(d)))
+        for (const struct dirent *entry; !found && (entry = directory_next(d));)
                 found = entry->d_name[0] != '.' && is_path_on_device(dirfd(d), entry->d_name, device);
-        closedir(d);
         return found || has_mapped_file_on_device(pid, device, NULL) ||
                unix_sockets_any_match(pid, is_on_device, &device);
 }
 
 static void read_process_name(struct holder_process *h)
 {
-        char path[PROC_PATH_SIZE];
-
-        snprintf(path, sizeof(path), "/proc/%d/comm", h->pid);
-        ssize_t n = file_read(path, h->name, sizeof(h->name) - 1);
-        h->name[n > 0 ? n : 0] = '\0';
-        h->name[strcspn(h->name, "\n")] = '\0';
+        proc_read_name(h->pid, h->name, sizeof(h->name));
         text_sanitize(h->name);
 }
 
 static size_t find_processes(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
                              struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
-        DIR *d = opendir("/proc");
-        struct dirent *entry;
+        auto_closedir DIR *d = opendir("/proc");
         size_t count = 0;
 
         cached_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
-        while (d && count < HOLDER_PROCESSES_MAX && (entry = readdir(d))) {
-                pid_t pid = atoi(entry->d_name);
+        for (pid_t pid; count < HOLDER_PROCESSES_MAX && (pid = proc_next_pid(d));) {
                 if (pid <= 1 || pid == getpid() || !is_holder(pid, device))
                         continue;
                 ret_list[count].pid = pid;
                 read_process_name(&ret_list[count++]);
         }
-        if (d)
-                closedir(d);
         return count;
 }
 
@@ -261,24 +238,20 @@ size_t holders_find_in_other_namespaces(dev_t device,
                                         struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
         static ino_t known[HOLDER_PROCESSES_MAX + 1];
-        struct dirent *entry;
         size_t count = 0;
-        DIR *d = opendir("/proc");
+        auto_closedir DIR *d = opendir("/proc");
 
         cached_namespace = 0;
         get_process_mount_subtree(getpid(), device);
         known[0] = cached_namespace;
-        while (d && count < HOLDER_PROCESSES_MAX && (entry = readdir(d))) {
-                pid_t pid = atoi(entry->d_name);
-                if (pid <= 0 || get_process_mount_subtree(pid, device)->count == 0 ||
+        for (pid_t pid; count < HOLDER_PROCESSES_MAX && (pid = proc_next_pid(d));) {
+                if (get_process_mount_subtree(pid, device)->count == 0 ||
                     is_known_namespace(known, count + 1, cached_namespace))
                         continue;
                 known[count + 1] = cached_namespace;
                 ret_list[count].pid = pid;
                 read_process_name(&ret_list[count++]);
         }
-        if (d)
-                closedir(d);
         return count;
 }
 
@@ -309,32 +282,22 @@ static int unmount_in_child(int namespace, int root, const struct mount_subtree 
 
 int holders_unmount_in_namespace(const struct holder_process *h, dev_t device)
 {
-        char path[PROC_PATH_SIZE];
-
-        snprintf(path, sizeof(path), "/proc/%d/ns/mnt", h->pid);
-        int namespace = open(path, O_RDONLY | O_CLOEXEC);
-        snprintf(path, sizeof(path), "/proc/%d/root", h->pid);
-        int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        auto_close int namespace = open(PATH_FORMAT("/proc/%d/ns/mnt", h->pid), O_RDONLY | O_CLOEXEC);
+        auto_close int root = open(PATH_FORMAT("/proc/%d/root", h->pid), O_PATH | O_DIRECTORY | O_CLOEXEC);
         int error = namespace == -1 || root == -1 ? -EIO : 0;
         for (size_t done = 0; !error; done++) {
                 cached_namespace = 0;
                 const struct mount_subtree *v = get_process_mount_subtree(h->pid, device);
-                if (v->count == 0) {
-                        error = done > 0 ? 0 : -ENOENT;
-                        break;
-                }
+                if (v->count == 0)
+                        return done > 0 ? 0 : -ENOENT;
                 error = unmount_in_child(namespace, root, v);
         }
-        if (namespace != -1)
-                close(namespace);
-        if (root != -1)
-                close(root);
         return error;
 }
 
 void holders_send_signal(const struct holder_process *h, dev_t device, int number)
 {
-        int fd = (int)syscall(SYS_pidfd_open, h->pid, 0);
+        auto_close int fd = (int)syscall(SYS_pidfd_open, h->pid, 0);
 
         if (fd == -1)
                 return;
@@ -343,7 +306,6 @@ void holders_send_signal(const struct holder_process *h, dev_t device, int numbe
         if (uses_file_system(h->pid, device) || uses_detached_mount(h->pid, device) ||
             has_block_device_open(h->pid, device))
                 syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
-        close(fd);
 }
 
 /* --- Use by the kernel --- */
@@ -357,9 +319,7 @@ static bool find_loop_device(const char *point, char *text, size_t size)
         if (glob("/sys/block/loop*/loop/backing_file", 0, NULL, &found) != 0)
                 return false;
         for (size_t i = 0; i < found.gl_pathc && !is; i++) {
-                ssize_t n = file_read(found.gl_pathv[i], file, sizeof(file) - 1);
-                file[n > 0 ? n : 0] = '\0';
-                file[strcspn(file, "\n")] = '\0';
+                (void)file_read_line(found.gl_pathv[i], file, sizeof(file));
                 is = mount_path_is_within(file, point);
                 const char *name = found.gl_pathv[i] + strlen("/sys/block/");
                 if (is)
@@ -375,14 +335,12 @@ static bool find_path_in_table(const char *list, const char *point, const char *
 {
         char line[PATH_MAX + 256];
         bool is = false;
-        FILE *f = fopen(list, "re");
+        auto_fclose FILE *f = file_open_stream(list);
 
         while (f && !is && fgets(line, sizeof(line), f)) {
                 line[strcspn(line, " \t\n")] = '\0';
                 is = line[0] == '/' && mount_path_is_within(line, point);
         }
-        if (f)
-                fclose(f);
         if (is)
                 text_format(text, size, "%s %s", line, what);
         return is;

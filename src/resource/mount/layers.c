@@ -2,14 +2,17 @@
  * layers in order. */
 #include "resource/mount/layers.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "resource/agent/agent.h"
 
 #include <dirent.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -20,12 +23,8 @@
  * the device. Returns "" if the device is not mapped. */
 static const char *read_dm_attribute(dev_t number, const char *what, char text[static NAME_MAX])
 {
-        char path[PATH_MAX];
-
-        text_format(path, sizeof(path), "/sys/dev/block/%u:%u/dm/%s", major(number), minor(number), what);
-        ssize_t n = file_read(path, text, NAME_MAX - 1);
-        text[n > 0 ? n : 0] = '\0';
-        text[strcspn(text, "\n")] = '\0';
+        (void)file_read_line(PATH_FORMAT("/sys/dev/block/%u:%u/dm/%s", major(number), minor(number), what),
+                             text, NAME_MAX);
         return text;
 }
 
@@ -38,15 +37,15 @@ bool layers_is_logical_volume(dev_t number)
 {
         char text[NAME_MAX];
 
-        return strncmp(layers_dm_uuid(number, text), LVM_UUID_PREFIX, strlen(LVM_UUID_PREFIX)) == 0;
+        return text_starts_with(layers_dm_uuid(number, text), LVM_UUID_PREFIX);
 }
 
 static bool is_haven_luks_mapping(dev_t number)
 {
         char text[NAME_MAX];
 
-        return strncmp(layers_dm_name(number, text), LUKS_NAME_PREFIX, strlen(LUKS_NAME_PREFIX)) == 0 &&
-               strncmp(layers_dm_uuid(number, text), "CRYPT-", 6) == 0;
+        return text_starts_with(layers_dm_name(number, text), LUKS_NAME_PREFIX) &&
+               text_starts_with(layers_dm_uuid(number, text), "CRYPT-");
 }
 
 const char *layers_dm_name(dev_t number, char text[static NAME_MAX])
@@ -56,25 +55,19 @@ const char *layers_dm_name(dev_t number, char text[static NAME_MAX])
 
 dev_t layers_adjacent_device(dev_t of, const char *which, size_t i)
 {
-        char path[PATH_MAX], text[32];
+        char text[32];
         unsigned high, low;
-        struct dirent *e;
         dev_t found = 0;
 
-        text_format(path, sizeof(path), "/sys/dev/block/%u:%u/%s", major(of), minor(of), which);
-        DIR *d = opendir(path);
-        while (d && !found && (e = readdir(d))) {
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/sys/dev/block/%u:%u/%s", major(of), minor(of), which));
+        for (const struct dirent *e; !found && (e = directory_next(d));) {
                 if (e->d_name[0] == '.' || i-- > 0)
                         continue;
-                text_format(path, sizeof(path), "/sys/class/block/%s/dev", e->d_name);
-                ssize_t n = file_read(path, text, sizeof(text) - 1);
-                text[n > 0 ? n : 0] = '\0';
+                (void)file_read_text(PATH_FORMAT("/sys/class/block/%s/dev", e->d_name), text, sizeof(text));
                 if (sscanf(text, "%u:%u", &high, &low) != 2)
                         break;
                 found = makedev(high, low);
         }
-        if (d)
-                closedir(d);
         return found;
 }
 

@@ -9,7 +9,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/resource.h>
@@ -116,16 +115,12 @@ static int begin_key_test(const struct mount_params *w)
 {
         char path[PATH_MAX];
         const char *slash = strrchr(w->state_path, '/');
-        int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
-        if (fd != -1) {
-                dprintf(fd, "1000");
-                close(fd);
-        }
+        (void)file_write_value("/proc/self/oom_score_adj", "1000");
         setpriority(PRIO_PROCESS, 0, KEY_TEST_NICE_LEVEL);
         text_format(path, sizeof(path), "%.*skey-test.lock", slash ? (int)(slash + 1 - w->state_path) : 0,
                     w->state_path);
-        fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         while (fd != -1 && flock(fd, LOCK_EX) == -1 && errno == EINTR)
                 ;
         return fd;

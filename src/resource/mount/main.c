@@ -218,21 +218,20 @@ static enum reservation_state check_reservation(struct mount_params *w)
  * a file system in which it has found errors. */
 static void check_ext4_errors(const struct mount_params *w)
 {
-        char path[PATH_MAX], device[PATH_MAX], text[32];
+        char path[PATH_MAX], device[PATH_MAX];
 
         text_format(path, sizeof(path), "/sys/dev/block/%u:%u", major(w->device_number),
                     minor(w->device_number));
         if (!realpath(path, device))
                 return;
         text_format(path, sizeof(path), "/sys/fs/ext4/%s/errors_count", strrchr(device, '/') + 1);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
-        if (atol(text) > 0)
+        long long count = file_read_number(path, 0);
+        if (count > 0)
                 agent_exit_degraded(
                         "filesystem-errors",
-                        "the kernel has found file system errors on %s (count: %ld, see dmesg); haven "
+                        "the kernel has found file system errors on %s (count: %lld, see dmesg); haven "
                         "will run e2fsck before it next mounts the file system",
-                        w->directory, atol(text));
+                        w->directory, count);
 }
 
 /* Ends the monitor action for a file system that is not in the mount table. Normally exits with "not

@@ -1,7 +1,11 @@
 /* The part of haven-mount that walks sysfs from a block device down to its SCSI paths. */
 #include "resource/mount/scsi_paths.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -32,34 +36,24 @@ struct path_search {
 static void get_directory_entry(const char *directory, const char *which, size_t i,
                                 char name[static NAME_MAX + 1])
 {
-        char path[PATH_MAX];
-        struct dirent *e;
-
         name[0] = '\0';
-        text_format(path, sizeof(path), "%s/%s", directory, which);
-        DIR *d = opendir(path);
-        while (d && (e = readdir(d)))
+        auto_closedir DIR *d = opendir(PATH_FORMAT("%s/%s", directory, which));
+        for (const struct dirent *e; (e = directory_next(d));)
                 if (e->d_name[0] != '.' && i-- == 0) {
                         text_copy(name, NAME_MAX + 1, e->d_name);
                         break;
                 }
-        if (d)
-                closedir(d);
 }
 
 static size_t count_partitions(const char *directory)
 {
-        DIR *d = opendir(directory);
-        struct dirent *e;
+        auto_closedir DIR *d = opendir(directory);
         size_t count = 0;
-        char path[PATH_MAX];
 
-        while (d && (e = readdir(d))) {
-                text_format(path, sizeof(path), "%s/%s/partition", directory, e->d_name);
-                count += e->d_name[0] != '.' && access(path, F_OK) == 0;
+        for (const struct dirent *e; (e = directory_next(d));) {
+                count += e->d_name[0] != '.' &&
+                         access(PATH_FORMAT("%s/%s/partition", directory, e->d_name), F_OK) == 0;
         }
-        if (d)
-                closedir(d);
         return count;
 }
 
@@ -77,15 +71,14 @@ set_error(const struct path_search *s, int error, const char *format, ...)
 static int add_disk_path(struct path_search *s, const char *directory, const char *name)
 {
         struct scsi_paths *p = s->paths;
-        char path[PATH_MAX], wwid[WWID_SIZE] = "";
+        char wwid[WWID_SIZE] = "";
 
         if (count_partitions(directory) > 1)
                 return set_error(
                         s, -EMLINK,
                         "%s has several partitions, but a SCSI reservation covers the whole disk; use a dedicated disk",
                         name);
-        text_format(path, sizeof(path), "%s/device/wwid", directory);
-        (void)file_read(path, wwid, sizeof(wwid) - 1);
+        (void)file_read(PATH_FORMAT("%s/device/wwid", directory), wwid, sizeof(wwid) - 1);
         if (p->count > 0 && strcmp(wwid, s->wwid) != 0)
                 return set_error(
                         s, -EMLINK,
@@ -102,8 +95,7 @@ static int add_disk_path(struct path_search *s, const char *directory, const cha
                         "the device has more than 32 SCSI paths, which is the limit; %s is the first path over the limit",
                         name);
         text_copy(s->wwid, sizeof(s->wwid), wwid);
-        text_format(path, sizeof(path), "/dev/%s", name);
-        int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        int fd = open(PATH_FORMAT("/dev/%s", name), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
         if (fd == -1)
                 return 0; /* Skip a path that is down. */
         text_copy(p->name[p->count], sizeof(p->name[0]), name);
@@ -116,14 +108,13 @@ static int add_disk_path(struct path_search *s, const char *directory, const cha
  * device-mapper device with request queues (the directory mq). */
 static bool is_multipath(const char *directory)
 {
-        char path[PATH_MAX], uuid[NAME_MAX];
+        char uuid[NAME_MAX];
 
-        text_format(path, sizeof(path), "%s/dm/uuid", directory);
-        ssize_t n = file_read(path, uuid, sizeof(uuid));
+        ssize_t n = file_read(PATH_FORMAT("%s/dm/uuid", directory), uuid, sizeof(uuid));
         if (n < 0)
                 return false;
-        text_format(path, sizeof(path), "%s/mq", directory);
-        return (n >= 6 && strncmp(uuid, "mpath-", 6) == 0) || access(path, F_OK) == 0;
+        return (n >= 6 && text_starts_with(uuid, "mpath-")) ||
+               access(PATH_FORMAT("%s/mq", directory), F_OK) == 0;
 }
 
 static int walk_device_stack(struct path_search *s, const char *directory, int depth)

@@ -1,6 +1,7 @@
 /* The start action of haven-mount. It reserves the disk, opens the LVM and LUKS layers, checks the file
  * system if necessary, and mounts it. */
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/system/mount_visibility.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
@@ -187,7 +188,7 @@ static void run_fsck(const struct mount_params *w)
  * mount(8) lists many possible causes. */
 static void diagnose_mount_failure(const struct mount_params *w, const char *message)
 {
-        int fd = open(w->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        auto_close int fd = open(w->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (strstr(message, "crypto_LUKS"))
                 agent_fail(
@@ -204,8 +205,6 @@ static void diagnose_mount_failure(const struct mount_params *w, const char *mes
                            "%s contains no file system; create one from a single node, for example with "
                            "'mkfs.ext4 -O mmp %s'",
                            w->device, w->device);
-        if (fd != -1)
-                close(fd);
 }
 
 /* Mounts the file system. The option -w keeps mount(8) from retrying read-only if the disk refuses writes.

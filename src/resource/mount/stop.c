@@ -1,5 +1,7 @@
 /* The stop action of haven-mount. It terminates the users of the file system, unmounts it, verifies that the
  * device is unused, closes the LUKS and LVM devices, and releases the reservation. */
+#include "base/cleanup.h"
+#include "base/path.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -79,16 +81,13 @@ static bool unmount_with_timeout(const struct mount_params *w, int seconds, char
  * server. */
 static void resolve_path(char path[static PATH_MAX])
 {
-        char link[32];
-        int fd = open(path, O_PATH | O_CLOEXEC);
+        auto_close int fd = open(path, O_PATH | O_CLOEXEC);
 
         if (fd == -1)
                 return;
-        text_format(link, sizeof(link), "/proc/self/fd/%d", fd);
-        ssize_t n = readlink(link, path, PATH_MAX - 1);
+        ssize_t n = readlink(PATH_FORMAT("/proc/self/fd/%d", fd), path, PATH_MAX - 1);
         if (n > 0)
                 path[n] = '\0';
-        close(fd);
 }
 
 /* Returns true if another group's file system is mounted below this one, and stores its mount point in

@@ -1,6 +1,9 @@
 /* The part of haven-mount that inspects the Unix sockets of other processes with pidfd_getfd(). */
 #include "resource/mount/unix_sockets.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -34,7 +37,7 @@ static bool is_unix_socket(pid_t pid, const char *descriptor)
 
 static bool stat_bound_file(int process, int descriptor, struct statx *ret)
 {
-        int copy = (int)syscall(SYS_pidfd_getfd, process, descriptor, 0);
+        auto_close int copy = (int)syscall(SYS_pidfd_getfd, process, descriptor, 0);
         int domain = AF_UNSPEC;
 
         /* Verify that the copy is still a Unix socket. The process may have reused the descriptor number in
@@ -46,29 +49,21 @@ static bool stat_bound_file(int process, int descriptor, struct statx *ret)
 
         if (file != -1)
                 close(file);
-        if (copy != -1)
-                close(copy);
         return bound;
 }
 
 bool unix_sockets_any_match(pid_t pid, bool (*matches)(const struct statx *file, const void *user),
                             const void *user)
 {
-        char path[PROC_PATH_SIZE];
-        struct dirent *entry;
         struct statx file;
         bool found = false;
-        int process = (int)syscall(SYS_pidfd_open, pid, 0);
+        auto_close int process = (int)syscall(SYS_pidfd_open, pid, 0);
 
         if (process == -1)
                 return false;
-        text_format(path, sizeof(path), "/proc/%d/fd", pid);
-        DIR *d = opendir(path);
-        while (d && !found && (entry = readdir(d)))
+        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        for (const struct dirent *entry; !found && (entry = directory_next(d));)
                 found = is_unix_socket(pid, entry->d_name) &&
                         stat_bound_file(process, atoi(entry->d_name), &file) && matches(&file, user);
-        if (d)
-                closedir(d);
-        close(process);
         return found;
 }

@@ -7,7 +7,10 @@
  * its name, so each server gets a private host name. */
 #include "base/child/environment.h"
 #include "base/child/process.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/agent/helper.h"
@@ -15,8 +18,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <ftw.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -40,9 +41,8 @@
 static bool is_probe_allowed(const struct nfs_server *s)
 {
         char text[32];
-        ssize_t n = file_read(s->pid_file, text, sizeof(text) - 1);
 
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(s->pid_file, text, sizeof(text));
         return !s->clients[0] || strstr(text, PROBE_ALLOWED_MARKER);
 }
 
@@ -52,12 +52,8 @@ static void read_last_fatal_message(const struct nfs_server *s, char *text, size
 {
         static char log[LOG_READ_BYTES_MAX + 1];
         const char *found = NULL;
-        int fd = open(s->log_path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd == -1 ? -1 : read(fd, log, LOG_READ_BYTES_MAX);
 
-        log[n > 0 ? n : 0] = '\0';
-        if (fd != -1)
-                close(fd);
+        (void)file_read_head(s->log_path, log, sizeof(log));
         for (const char *at = log; (at = strpbrk(at, "\n")); at++) {
                 const char *line = at + 1;
                 size_t length = strcspn(line, "\n");
@@ -95,34 +91,23 @@ static int exec_ganesha(const void *user)
         return 127;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *where)
-{
-        (void)remove(path);
-        return 0;
-}
-
 /* Removes abandoned client recovery directories. At each start, ganesha creates a new directory, and points a
  * symbolic link to it when the grace period has ended. A ganesha that was killed before then leaves a
  * directory that is never read again. */
 static void remove_stale_recovery_dirs(const struct nfs_server *s)
 {
-        char path[PATH_MAX], kept[PATH_MAX];
+        char kept[PATH_MAX];
         size_t n = strlen(s->name);
-        struct dirent *e;
 
-        text_format(path, sizeof(path), "%s/v4recov", s->state_directory);
-        DIR *d = opendir(path);
+        auto_closedir DIR *d = opendir(PATH_FORMAT("%s/v4recov", s->state_directory));
         ssize_t length = d ? readlinkat(dirfd(d), s->name, kept, sizeof(kept) - 1) : -1;
         kept[length > 0 ? length : 0] = '\0';
-        while (length > 0 && (e = readdir(d))) {
+        for (const struct dirent *e; length > 0 && (e = directory_next(d));) {
                 if (strncmp(e->d_name, s->name, n) != 0 || e->d_name[n] != '.' ||
                     strcmp(e->d_name, kept) == 0)
                         continue;
-                text_format(path, sizeof(path), "%s/v4recov/%s", s->state_directory, e->d_name);
-                nftw(path, remove_entry, 8, FTW_PHYS | FTW_MOUNT | FTW_DEPTH);
+                directory_remove_tree(PATH_FORMAT("%s/v4recov/%s", s->state_directory, e->d_name));
         }
-        if (d)
-                closedir(d);
 }
 
 static void prepare_start(const struct nfs_server *s)
@@ -135,7 +120,7 @@ static void prepare_start(const struct nfs_server *s)
         for (const char *at = s->exports; nfs_next_line(&at, path);)
                 if (agent_make_directories(path))
                         agent_log_event("created the missing directory %s, owned by root", path);
-        if (mkdir(s->state_directory, 0700) == -1 && errno != EEXIST)
+        if (directory_create(s->state_directory, 0700) < 0)
                 agent_fail(AGENT_INVALID_ARGUMENTS, "cannot create %s: %s", s->state_directory,
                            strerror(errno));
         remove_stale_recovery_dirs(s);

@@ -1,5 +1,6 @@
 /* The part of haven-nfs that detaches, isolates, finds and stops the daemons of an NFS server. */
 #include "base/file.h"
+#include "base/path.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "resource/nfs/nfs.h"
@@ -22,10 +23,9 @@
  * executable, which a process that has exited does not have, even before it is reaped. */
 static bool is_nfs_daemon(pid_t pid)
 {
-        char path[64], program[PATH_MAX];
+        char program[PATH_MAX];
 
-        snprintf(path, sizeof(path), "/proc/%d/exe", pid);
-        ssize_t n = pid > 1 ? readlink(path, program, sizeof(program) - 1) : -1;
+        ssize_t n = pid > 1 ? readlink(PATH_FORMAT("/proc/%d/exe", pid), program, sizeof(program) - 1) : -1;
         program[n > 0 ? n : 0] = '\0';
         return strstr(program, "/ganesha.nfsd") || strstr(program, "/haven-nfs") ||
                strstr(program, "/rpc.statd");
@@ -34,9 +34,8 @@ static bool is_nfs_daemon(pid_t pid)
 pid_t nfs_running_daemon_pid(const char *record)
 {
         char text[16];
-        ssize_t n = file_read(record, text, sizeof(text) - 1);
 
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(record, text, sizeof(text));
         pid_t pid = atoi(text);
         return is_nfs_daemon(pid) ? pid : 0;
 }

@@ -1,6 +1,7 @@
 /* A minimal client for RPC, rpcbind and NFS version 4, with which haven-nfs checks the server (RFC 5531, RFC
  * 1833, RFC 7530). */
 #include "base/bytes.h"
+#include "base/net/socket.h"
 #include "resource/nfs/nfs.h"
 
 #include <arpa/inet.h>
@@ -34,25 +35,11 @@ const char *nfs_health_check_address(const struct nfs_server *s)
  * that address. */
 static int connect_to_server(const struct nfs_server *s, int ms)
 {
-        struct sockaddr_in6 six = {.sin6_family = AF_INET6};
-        struct sockaddr_in four = {.sin_family = AF_INET};
-        bool is_six = inet_pton(AF_INET6, nfs_health_check_address(s), &six.sin6_addr) == 1;
-        struct timeval limit = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000};
-        void *address = is_six ? (void *)&six : (void *)&four;
-        socklen_t size = is_six ? sizeof(six) : sizeof(four);
+        struct ip ip = {.family = AF_INET};
 
-        inet_pton(AF_INET, nfs_health_check_address(s), &four.sin_addr);
-        int fd = socket(is_six ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd == -1)
-                return -1;
-        (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-        (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-        bool bound = bind(fd, address, size) == 0;
-        six.sin6_port = four.sin_port = htons((uint16_t)s->port);
-        if (bound && connect(fd, address, size) == 0)
-                return fd;
-        close(fd);
-        return -1;
+        (void)ip_parse(nfs_health_check_address(s), &ip);
+        int fd = socket_connect_tcp(&ip, &ip, (uint16_t)s->port, span_ms(ms));
+        return fd < 0 ? -1 : fd;
 }
 
 static void put_zeros(struct writer *w, size_t count)

@@ -4,6 +4,7 @@
 #include "base/child/environment.h"
 #include "base/child/run.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "state/connection.h"
@@ -97,7 +98,7 @@ static bool is_unknown_command(const json_t *response)
         static const char prefix[] = "unknown command ";
 
         return strcmp(json_get_string(response, "code"), "unknown-command") == 0 ||
-               strncmp(json_get_string(response, "error"), prefix, strlen(prefix)) == 0;
+               text_starts_with(json_get_string(response, "error"), prefix);
 }
 
 json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE])
@@ -128,12 +129,10 @@ json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[stat
 bool admin_request_daemon_operation(const char *run_dir, const char *operation,
                                     char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *response = admin_daemon_request(
+        json_auto_t *response = admin_daemon_request(
                 run_dir, json_pack("{s:s, s:s}", "command", "admin", "operation", operation), why);
-        bool done = response != NULL;
 
-        json_decref(response);
-        return done;
+        return response != NULL;
 }
 
 static void on_config_error(void *user, const char *file, int line, const char *text)

@@ -2,6 +2,7 @@
  * encrypted stream. */
 #include "tools/admin/channel.h"
 
+#include "base/cleanup.h"
 #include "base/net/vrf.h"
 #include "config/node_overrides.h"
 #include "config/parser/syntax_tree.h"
@@ -45,7 +46,7 @@ static int connect_from_address(const struct ip *from, const struct ip *to, uint
         const struct timeval timeout = {.tv_sec = 2};
         struct sockaddr_storage source, target;
         socklen_t n = ip_to_sockaddr(from, 0, &source);
-        int fd = socket(from->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(from->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -errno;
@@ -53,10 +54,8 @@ static int connect_from_address(const struct ip *from, const struct ip *to, uint
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
         if (vrf_bind(fd, vrf_for_local_address(from)) == 0 && bind(fd, (struct sockaddr *)&source, n) == 0 &&
             connect(fd, (struct sockaddr *)&target, n) == 0)
-                return fd;
-        int error = errno == EINPROGRESS ? ETIMEDOUT : errno;
-        close(fd);
-        return -error;
+                return take_fd(&fd);
+        return errno == EINPROGRESS ? -ETIMEDOUT : -errno;
 }
 
 struct channel *admin_channel_connect(const struct config *c, int self, int node,

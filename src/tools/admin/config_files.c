@@ -56,16 +56,6 @@ bool admin_file_differs(const char *path, const json_t *file)
         return conflict;
 }
 
-void admin_create_parent_directories(char *path)
-{
-        for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-                *slash = '\0';
-                if (mkdir(path, 0755) == 0)
-                        (void)directory_sync_parent(path);
-                *slash = '/';
-        }
-}
-
 /* Writes the new text of one configuration file to its temporary path. An existing file keeps its owner, and
  * its permissions can only become narrower, because the new text might contain a password. */
 static bool stage_file(struct staging_paths *p, const json_t *text, mode_t mode,
@@ -75,7 +65,7 @@ static bool stage_file(struct staging_paths *p, const json_t *text, mode_t mode,
         struct stat st;
         bool exists = stat(p->path, &st) == 0;
 
-        admin_create_parent_directories(p->staged_path);
+        directory_create_parents(p->staged_path);
         int error = -file_replace(p->staged_path, bytes, strlen(bytes), 0600);
         free(bytes);
         if (!error && exists && chown(p->staged_path, st.st_uid, st.st_gid) == -1)

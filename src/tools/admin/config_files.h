@@ -9,8 +9,6 @@
 
 /* Returns true if a file exists at `path` and its text differs from that of the snapshot entry `file`. */
 bool admin_file_differs(const char *path, const json_t *file);
-/* `path` is modified during the call. */
-void admin_create_parent_directories(char *path);
 /* Writes the new configuration files as hidden copies next to their destinations, so that
  * admin_files_install_staged() needs no disk space. */
 bool admin_files_stage(const char *main, const json_t *snapshot, char why[static ADMIN_ERROR_SIZE]);

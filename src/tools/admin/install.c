@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/admin/config_files.h"
 
@@ -122,7 +123,7 @@ static void add_warnings(char *output, const char *path, json_t *notes)
         size_t length = text_format(summary, sizeof(summary), "%s is valid: ", path);
 
         for (char *line; (line = strsep(&output, "\n")) && strncmp(line, summary, length) != 0;) {
-                if (strncmp(line, here, strlen(here)) == 0)
+                if (text_starts_with(line, here))
                         line += strlen(here);
                 if (line[0])
                         json_array_append_new(notes, json_sprintf("warning: %s", text_sanitize(line)));
@@ -327,12 +328,10 @@ bool install_activate_version(const struct daemon_options *o, const json_t *vers
 
 bool install_is_done(const struct daemon_options *o, const json_t *version)
 {
-        json_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
-        bool done = strcmp(json_get_string(marker, "id"), json_get_string(version, "id")) == 0 &&
-                    json_get_bool(marker, "reverted") == (version_get_state(version) == VERSION_REVERTED);
+        json_auto_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
 
-        json_decref(marker);
-        return done;
+        return strcmp(json_get_string(marker, "id"), json_get_string(version, "id")) == 0 &&
+               json_get_bool(marker, "reverted") == (version_get_state(version) == VERSION_REVERTED);
 }
 
 /* --- catching up --- */

@@ -3,6 +3,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "tools/admin/change/named_files.h"
 #include "tools/admin/change/start_prediction.h"
@@ -31,17 +32,15 @@ struct server {
 static json_t *handle_status_request(struct server *s, const json_t *request,
                                      char why[static ADMIN_ERROR_SIZE])
 {
-        char path[2 * PATH_SIZE], failure[ADMIN_ERROR_SIZE + 64] = "";
-        json_t *current = version_store_current(s->options);
+        char failure[ADMIN_ERROR_SIZE + 64] = "";
+        json_auto_t *current = version_store_current(s->options);
         bool installed = current && install_is_done(s->options, current);
 
-        text_format(path, sizeof(path), "%s/%s", s->options->run_dir, PATH_APPLY_FAILURE);
-        if (installed || file_read(path, failure, sizeof(failure) - 1) < 0)
+        if (installed || file_read(PATH_FORMAT("%s/%s", s->options->run_dir, PATH_APPLY_FAILURE), failure,
+                                   sizeof(failure) - 1) < 0)
                 failure[0] = '\0';
-        json_t *response = json_pack("{s:o*, s:b, s:o}", "version", version_summary(current), "installed",
-                                     installed, "failure", admin_sanitize_text(failure));
-        json_decref(current);
-        return response;
+        return json_pack("{s:o*, s:b, s:o}", "version", version_summary(current), "installed", installed,
+                         "failure", admin_sanitize_text(failure));
 }
 
 static json_t *handle_history_request(struct server *s, const json_t *request,
@@ -106,12 +105,10 @@ static json_t *config_version_from_request(const json_t *request, char why[stati
 static json_t *handle_files_request(struct server *s, const json_t *request,
                                     char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *notes = json_array();
+        json_auto_t *notes = json_array();
         bool good = named_files_stage(s->options->config, request, s->pending_files, notes, why);
-        json_t *response = good ? json_pack("{s:O}", "notes", notes) : NULL;
 
-        json_decref(notes);
-        return response;
+        return good ? json_pack("{s:O}", "notes", notes) : NULL;
 }
 
 static json_t *handle_keep_files_request(struct server *s, const json_t *request,
@@ -123,12 +120,11 @@ static json_t *handle_keep_files_request(struct server *s, const json_t *request
 /* `haven edit` starts from the files on its node, so it cannot lose a local edit of them. */
 static bool may_overwrite_local_edit(const struct server *s, const json_t *request)
 {
-        json_t *disk = json_object_get(request, "merged") ? snapshot_from_disk(s->options->config) : NULL;
-        bool may = json_get_bool(request, "force") ||
-                   snapshot_files_equal(disk, json_object_get(request, "merged"));
+        json_auto_t *disk =
+                json_object_get(request, "merged") ? snapshot_from_disk(s->options->config) : NULL;
 
-        json_decref(disk);
-        return may;
+        return json_get_bool(request, "force") ||
+               snapshot_files_equal(disk, json_object_get(request, "merged"));
 }
 
 static json_t *handle_prepare_request(struct server *s, const json_t *request,

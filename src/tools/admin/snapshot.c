@@ -188,11 +188,9 @@ bool snapshot_files_equal(const json_t *a, const json_t *b)
 
 bool snapshot_matches_config(const json_t *snapshot, const struct config *c)
 {
-        json_t *digest = snapshot_digest(c);
-        bool matches = json_equal(digest, json_object_get(snapshot, "digest"));
+        json_auto_t *digest = snapshot_digest(c);
 
-        json_decref(digest);
-        return matches;
+        return json_equal(digest, json_object_get(snapshot, "digest"));
 }
 
 const char *snapshot_file_path(const char *main, const json_t *file, char path[static PATH_MAX])

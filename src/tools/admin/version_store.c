@@ -1,6 +1,7 @@
 /* Ordering of configuration versions, and their storage and history on one node. Used by haven-admin. */
 #include "tools/admin/version_store.h"
 
+#include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/json.h"
@@ -140,7 +141,7 @@ bool version_store_write(const struct daemon_options *o, const char *name, const
 /* Lists the history files, whose names sort in version order. The caller frees the result with globfree(). */
 static glob_t list_history_files(const struct daemon_options *o)
 {
-        int here = open(".", O_PATH | O_CLOEXEC);
+        auto_close int here = open(".", O_PATH | O_CLOEXEC);
         char path[2 * PATH_SIZE];
         glob_t found = {0};
 
@@ -150,8 +151,6 @@ static glob_t list_history_files(const struct daemon_options *o)
                 (void)glob("version-*.json", 0, NULL, &found);
         if (here != -1 && fchdir(here) == -1)
                 abort();
-        if (here != -1)
-                close(here);
         return found;
 }
 

@@ -6,11 +6,6 @@
 
 #include <string.h>
 
-static bool is_in_word_list(const char *text, const char *words)
-{
-        return text_has_word(words, text);
-}
-
 static enum goal_state report_goal_state(enum goal_state state, const char *text, char *to)
 {
         text_copy(to, GOAL_TEXT_SIZE, text);
@@ -27,7 +22,7 @@ static enum goal_state report_group_state(enum goal_state state, const struct vi
 static enum goal_state report_node_state(enum goal_state state, const struct view_node *n, char *text)
 {
         text_format(text, GOAL_TEXT_SIZE, "%s is %s%s%s%s", n->name,
-                    is_in_word_list(n->state, "standby") ? "in " : "", n->state, n->text[0] ? ": " : "",
+                    text_has_word("standby", n->state) ? "in " : "", n->state, n->text[0] ? ": " : "",
                     n->text);
         return state;
 }
@@ -35,7 +30,7 @@ static enum goal_state report_node_state(enum goal_state state, const struct vie
 /* Returns true if maintenance mode keeps the group from moving. Maintenance of a single resource does not. */
 static bool is_in_maintenance(const struct view *v, const struct view_group *g)
 {
-        return v->maintenance || is_in_word_list(g->maintenance, "group node");
+        return v->maintenance || text_has_word("group node", g->maintenance);
 }
 
 static enum goal_state report_in_maintenance(const struct view_group *g, char *text)
@@ -48,8 +43,7 @@ static enum goal_state report_in_maintenance(const struct view_group *g, char *t
 
 static bool is_group_in_transition(const struct view_group *g)
 {
-        return is_in_word_list(g->state, "starting stopping") ||
-               is_in_word_list(g->code, "waiting-for-capacity");
+        return text_has_word("starting stopping", g->state) || text_has_word("waiting-for-capacity", g->code);
 }
 
 static const char *group_state_on_node(const struct view_group *g, const char *node)
@@ -62,35 +56,34 @@ static const char *group_state_on_node(const struct view_group *g, const char *n
 
 static bool is_group_on_node(const struct view_group *g, const char *node)
 {
-        return strcmp(g->node, node) == 0 || is_in_word_list(node, g->running_on) ||
-               !is_in_word_list(group_state_on_node(g, node), "stopped failed");
+        return strcmp(g->node, node) == 0 || text_has_word(g->running_on, node) ||
+               !text_has_word("stopped failed", group_state_on_node(g, node));
 }
 
 static enum goal_state evaluate_group_started(const struct goal *goal, const struct view *v,
                                               const struct view_group *g, char *text)
 {
-        if (is_in_word_list(goal->node ? group_state_on_node(g, goal->node) : g->state, "started"))
+        if (text_has_word("started", goal->node ? group_state_on_node(g, goal->node) : g->state))
                 return report_group_state(GOAL_REACHED, g, text);
         if (is_in_maintenance(v, g) && !is_group_in_transition(g))
                 return report_in_maintenance(g, text);
-        bool stuck = is_in_word_list(
-                g->code,
-                "marked-failed no-eligible-node no-capacity dependency-stopped stopped-by-operator stop-failed");
+        bool stuck = text_has_word(
+                "marked-failed no-eligible-node no-capacity dependency-stopped stopped-by-operator stop-failed",
+                g->code);
         return report_group_state(stuck ? GOAL_NEEDS_OPERATOR : GOAL_PENDING, g, text);
 }
 
 static enum goal_state evaluate_group_stopped(const struct view *v, const struct view_group *g, char *text)
 {
-        bool unassigned = !g->node[0] && is_in_word_list(g->state, "stopped failed");
+        bool unassigned = !g->node[0] && text_has_word("stopped failed", g->state);
 
         if (unassigned && !g->running_on[0])
                 return report_group_state(GOAL_REACHED, g, text);
-        if (is_in_maintenance(v, g) && !is_in_word_list(g->state, "stopping"))
+        if (is_in_maintenance(v, g) && !text_has_word("stopping", g->state))
                 return report_in_maintenance(g, text);
         if (!unassigned)
-                return report_group_state(is_in_word_list(g->code, "stop-failed") ? GOAL_NEEDS_OPERATOR
-                                                                                  : GOAL_PENDING,
-                                          g, text);
+                return report_group_state(
+                        text_has_word("stop-failed", g->code) ? GOAL_NEEDS_OPERATOR : GOAL_PENDING, g, text);
         text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, g->running_on);
         return GOAL_PENDING;
 }
@@ -131,10 +124,10 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
 {
         /* An offline node is shown as "offline" even if it is also in standby. After a standby command,
          * "offline" therefore counts as success too. */
-        if (!is_in_word_list(n->state, goal->from_wait_option ? "standby offline" : "standby"))
+        if (!text_has_word(goal->from_wait_option ? "standby offline" : "standby", n->state))
                 return report_node_state(GOAL_PENDING, n, text);
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
-                if (is_in_word_list(n->name, g->kept_on)) {
+                if (text_has_word(g->kept_on, n->name)) {
                         text_format(text, GOAL_TEXT_SIZE, "%s: waiting for %u %s on %s to end", g->name,
                                     g->kept_connections,
                                     g->kept_connections == 1 ? "connection" : "connections", g->kept_on);
@@ -146,7 +139,7 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
                         continue;
                 if (is_in_maintenance(v, g) && !is_group_in_transition(g))
                         return report_in_maintenance(g, text);
-                if (is_in_word_list(g->code, "stop-failed"))
+                if (text_has_word("stop-failed", g->code))
                         return report_group_state(GOAL_NEEDS_OPERATOR, g, text);
                 if (explain_waiting_switchover(v, g, text))
                         return GOAL_NEEDS_OPERATOR;
@@ -159,31 +152,31 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
                 return state;
         for (const struct view_group *g = v->group; goal->forced && g < v->group + v->group_count; g++)
                 if (service_watch_find(&goal->watch, g->name) &&
-                    (is_group_in_transition(g) || is_in_word_list(g->state, "failed blocked")))
-                        return report_group_state(is_in_word_list(g->code, "marked-failed stop-failed")
+                    (is_group_in_transition(g) || text_has_word("failed blocked", g->state)))
+                        return report_group_state(text_has_word("marked-failed stop-failed", g->code)
                                                           ? GOAL_NEEDS_OPERATOR
                                                           : GOAL_PENDING,
                                                   g, text);
         text_format(text, GOAL_TEXT_SIZE, "%s is %s and runs no group", n->name,
-                    is_in_word_list(n->state, "standby") ? "in standby" : n->state);
+                    text_has_word("standby", n->state) ? "in standby" : n->state);
         return GOAL_REACHED;
 }
 
 static enum goal_state evaluate_node_online(const struct goal *goal, const struct view *v,
                                             const struct view_node *n, char *text)
 {
-        if (!is_in_word_list(n->state, "online"))
+        if (!text_has_word("online", n->state))
                 return report_node_state(GOAL_PENDING, n, text);
         for (const struct view_group *g = v->group; goal->from_wait_option && g < v->group + v->group_count;
              g++)
-                if (is_in_word_list(group_state_on_node(g, n->name), "starting stopping"))
+                if (text_has_word("starting stopping", group_state_on_node(g, n->name)))
                         return report_group_state(GOAL_PENDING, g, text);
         return report_node_state(GOAL_REACHED, n, text);
 }
 
 static enum goal_state evaluate_cluster_healthy(const struct view *v, char *text)
 {
-        if (is_in_word_list(v->health, "ok"))
+        if (text_has_word("ok", v->health))
                 return report_goal_state(GOAL_REACHED, "the cluster is healthy", text);
         if (!v->health[0])
                 return report_goal_state(
@@ -216,8 +209,8 @@ enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text
                 return goal->type == GOAL_GROUP_STARTED ? evaluate_group_started(goal, v, g, text)
                                                         : evaluate_group_stopped(v, g, text);
         if (n && goal->type == GOAL_NODE_OFFLINE)
-                return report_node_state(is_in_word_list(n->state, "offline") ? GOAL_REACHED : GOAL_PENDING,
-                                         n, text);
+                return report_node_state(text_has_word("offline", n->state) ? GOAL_REACHED : GOAL_PENDING, n,
+                                         text);
         if (n)
                 return goal->type == GOAL_NODE_STANDBY ? evaluate_node_standby(goal, v, n, text)
                                                        : evaluate_node_online(goal, v, n, text);

@@ -5,6 +5,7 @@
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "state/paths.h"
 
 #include <errno.h>
@@ -164,10 +165,7 @@ static void on_check_result(void *user, size_t check, const struct check_result 
 
 static bool list_contains(char *const *list, size_t count, const char *name)
 {
-        for (size_t i = 0; i < count; i++)
-                if (strcmp(list[i], name) == 0)
-                        return true;
-        return false;
+        return text_index(name, (const char *const *)list, count) >= 0;
 }
 
 /* After a reload, updates the additional haven-ldirectord daemons (instances) that `execute` lines in

@@ -196,11 +196,8 @@ static pid_t find_daemon_pid(const struct ldirectord_instance *s)
         if (pid <= 1)
                 return -1;
         snprintf(path, sizeof(path), "/proc/%ld/cmdline", pid);
-        FILE *file = fopen(path, "re");
-        size_t n = file ? fread(command, 1, sizeof(command) - 1, file) : 0;
-        if (file)
-                fclose(file);
-        return memmem(command, n, "ldirectord", strlen("ldirectord")) ? (pid_t)pid : -1;
+        ssize_t n = file_read_head(path, command, sizeof(command));
+        return n > 0 && memmem(command, (size_t)n, "ldirectord", strlen("ldirectord")) ? (pid_t)pid : -1;
 }
 
 void ldirectord_remove_pid_file(const struct ldirectord_instance *s)

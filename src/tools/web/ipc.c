@@ -1,16 +1,17 @@
 /* Reads the responses of havend for haven-web without blocking, and splits them into lines. */
 #include "tools/web/ipc.h"
 
+#include "base/cleanup.h"
+#include "base/net/socket.h"
+#include "base/path.h"
 #include "state/paths.h"
 
 #include <errno.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #define INITIAL_BUFFER_SIZE 4096
@@ -19,19 +20,6 @@
 int web_ipc_create_epoll(void)
 {
         return epoll_create1(EPOLL_CLOEXEC);
-}
-
-static int connect_and_send(int fd, const char *run_dir, const char *request)
-{
-        struct sockaddr_un address = {.sun_family = AF_UNIX};
-        size_t n = strlen(request);
-        int used = snprintf(address.sun_path, sizeof(address.sun_path), "%s/" PATH_VIEW_SOCKET, run_dir);
-
-        if (used >= (int)sizeof(address.sun_path))
-                return -ENAMETOOLONG;
-        if (connect(fd, (struct sockaddr *)&address, sizeof(address)) == -1)
-                return -errno;
-        return send(fd, request, n, MSG_NOSIGNAL) == (ssize_t)n ? 0 : -EPIPE;
 }
 
 int web_ipc_attach_fd(struct web_ipc_connection *w, int fds, int fd)
@@ -48,15 +36,15 @@ int web_ipc_attach_fd(struct web_ipc_connection *w, int fds, int fd)
 
 int web_ipc_open(struct web_ipc_connection *w, int fds, const char *run_dir, const char *request)
 {
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        auto_close int fd = socket_connect_unix(PATH_FORMAT("%s/" PATH_VIEW_SOCKET, run_dir),
+                                                SOCK_STREAM | SOCK_NONBLOCK, SPAN_ZERO);
+        size_t n = strlen(request);
 
-        if (fd == -1)
-                return -errno;
-        int error = connect_and_send(fd, run_dir, request);
-        if (!error)
-                return web_ipc_attach_fd(w, fds, fd);
-        close(fd);
-        return error;
+        if (fd < 0)
+                return fd;
+        if (send(fd, request, n, MSG_NOSIGNAL) != (ssize_t)n)
+                return -EPIPE;
+        return web_ipc_attach_fd(w, fds, take_fd(&fd));
 }
 
 void web_ipc_close(struct web_ipc_connection *w)

@@ -2,6 +2,7 @@
  * complete requests to routes.c. */
 #include "tools/web/server.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/net/vrf.h"
 #include "base/parse.h"
@@ -89,7 +90,8 @@ static int open_listening_socket(const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, port, &address);
-        int fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), on = 1;
+        auto_close int fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        int on = 1;
 
         if (fd == -1)
                 return -errno;
@@ -101,12 +103,9 @@ static int open_listening_socket(const struct ip *ip, uint16_t port)
         if (ip->family == AF_INET6)
                 setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
         if (vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
-            bind(fd, (struct sockaddr *)&address, size) == -1 || listen(fd, 128) == -1) {
-                int error = -errno;
-                close(fd);
-                return error;
-        }
-        return fd;
+            bind(fd, (struct sockaddr *)&address, size) == -1 || listen(fd, 128) == -1)
+                return -errno;
+        return take_fd(&fd);
 }
 
 static struct MHD_Daemon *start_http_daemon(struct web_server *s, int fd, bool tls)

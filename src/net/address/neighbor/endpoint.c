@@ -2,17 +2,17 @@
  * arrive for it. */
 #include "net/address/neighbor/endpoint.h"
 
+#include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "net/address/neighbor/listener.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/if_packet.h>
 #include <linux/pkt_sched.h>
 #include <net/ethernet.h>
 #include <net/if.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -106,18 +106,10 @@ void neighbor_set_listen_mode(struct neighbor_endpoint *w, enum neighbor_listen_
 
 void neighbor_refresh_router_flag(struct neighbor_endpoint *w)
 {
-        char path[64 + IFNAMSIZ];
-        char value = '0';
-
-        if (w->ip.family != AF_INET6)
-                return;
-        snprintf(path, sizeof(path), "/proc/sys/net/ipv6/conf/%s/forwarding", w->device);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd == -1)
-                return;
-        if (read(fd, &value, 1) == 1)
-                w->is_router = value != '0';
-        close(fd);
+        if (w->ip.family == AF_INET6)
+                w->is_router =
+                        file_read_number(PATH_FORMAT("/proc/sys/net/ipv6/conf/%s/forwarding", w->device),
+                                         w->is_router) != 0;
 }
 
 static int send_frame(struct neighbor_endpoint *w, struct mac to, const uint8_t *packet, size_t size)

@@ -1,6 +1,7 @@
 /* Parses rtnetlink messages into the tables of interfaces and addresses, and searches those tables. */
 #include "net/address/netlink/interfaces.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -23,20 +24,6 @@ void interfaces_free(struct interfaces *all)
         *all = (struct interfaces){0};
 }
 
-/* Returns `list`, reallocated if necessary to hold `count` + 1 elements. Returns NULL and leaves the list
- * unchanged if memory runs out. */
-static void *grow_array(void *list, size_t *capacity, size_t count, size_t size)
-{
-        size_t wanted = *capacity ? *capacity * 2 : 16;
-
-        if (count < *capacity)
-                return list;
-        list = reallocarray(list, wanted, size);
-        if (list)
-                *capacity = wanted;
-        return list;
-}
-
 static struct net_interface *link_find(const struct interfaces *all, unsigned index)
 {
         for (size_t i = 0; i < all->link_count; i++)
@@ -52,11 +39,8 @@ static struct net_interface *link_find_or_add(struct interfaces *all, unsigned i
 
         if (known)
                 return known;
-        struct net_interface *links =
-                grow_array(all->links, &all->link_capacity, all->link_count, sizeof(*links));
-        if (!links)
+        if (!ARRAY_RESERVE(all->links, all->link_capacity, all->link_count + 1))
                 return NULL;
-        all->links = links;
         known = &all->links[all->link_count++];
         *known = (struct net_interface){.index = index, .operstate = OPERSTATE_UNKNOWN};
         return known;

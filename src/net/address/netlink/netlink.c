@@ -2,6 +2,8 @@
  * haven-core and the supervisor use this file. */
 #include "net/address/netlink/netlink.h"
 
+#include "base/array.h"
+
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
@@ -200,15 +202,8 @@ static int append_message_to_buffer(const struct nlmsghdr *message, void *user)
         struct message_buffer *replies = user;
         size_t size = NLMSG_ALIGN(message->nlmsg_len);
 
-        if (replies->size + size > replies->capacity) {
-                size_t capacity = 2 * replies->capacity + REPLY_SIZE;
-                char *bytes = realloc(replies->bytes, capacity);
-                if (!bytes)
-                        return MNL_CB_ERROR;
-                replies->bytes = bytes;
-                replies->capacity = capacity;
-        }
-        assert(replies->bytes);
+        if (!ARRAY_RESERVE(replies->bytes, replies->capacity, replies->size + size))
+                return MNL_CB_ERROR;
         memcpy(replies->bytes + replies->size, message, message->nlmsg_len);
         replies->size += size;
         return MNL_CB_OK;

@@ -23,11 +23,9 @@ static bool find_own_interface(struct cloud_job *j)
 static bool call_ec2_action(struct cloud_job *j, enum aws_mode mode, const char *action,
                             const char *parameters)
 {
-        json_t *xml = aws_call(j, mode, action, parameters);
-        bool ok = xml != NULL;
+        json_auto_t *xml = aws_call(j, mode, action, parameters);
 
-        json_decref(xml);
-        return ok;
+        return xml != NULL;
 }
 
 /* Calls a Describe action, and returns the list `name` of its response, or NULL. */
@@ -79,19 +77,17 @@ static bool private_ip_read_assignment(struct cloud_job *j)
                     "&Filter.1.Name=addresses.private-ip-address&Filter.1.Value.1=%s"
                     "&Filter.2.Name=vpc-id&Filter.2.Value.1=%s",
                     j->ip, j->cache->network);
-        json_t *list = call_describe_action(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
+        json_auto_t *list =
+                call_describe_action(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
         if (!list)
                 return false;
         const json_t *interface = json_array_get(list, 0);
         const char *holder = json_get_string(interface, "networkInterfaceId");
-        bool ok = cloud_job_matches_address(j, json_get_string(interface, "privateIpAddress"))
-                          ? cloud_job_fail(j, CLOUD_REFUSED,
-                                           "%s is the primary address of %s, and cannot be moved", j->ip,
-                                           holder)
-                  : strcmp(holder, j->cache->own_id) == 0 ? confirm_assignment_in_metadata(j)
-                                                          : cloud_job_set_assigned_machine(j, holder);
-        json_decref(list);
-        return ok;
+        return cloud_job_matches_address(j, json_get_string(interface, "privateIpAddress"))
+                       ? cloud_job_fail(j, CLOUD_REFUSED,
+                                        "%s is the primary address of %s, and cannot be moved", j->ip, holder)
+               : strcmp(holder, j->cache->own_id) == 0 ? confirm_assignment_in_metadata(j)
+                                                       : cloud_job_set_assigned_machine(j, holder);
 }
 
 /* Checks that the address is in the subnet of this node's interface. The IAM permission for
@@ -138,24 +134,22 @@ static bool elastic_ip_read_assignment(struct cloud_job *j)
         char query[QUERY_SIZE];
 
         text_format(query, sizeof(query), "&PublicIp.1=%s", j->ip);
-        json_t *list = find_own_interface(j)
-                               ? call_describe_action(j, "DescribeAddresses", query, "addressesSet")
-                               : NULL;
+        json_auto_t *list = find_own_interface(j)
+                                    ? call_describe_action(j, "DescribeAddresses", query, "addressesSet")
+                                    : NULL;
         const json_t *address = json_array_get(list, 0);
-        bool ok = list &&
-                  cloud_job_store_id(j, j->cache->address_id, json_get_string(address, "allocationId"),
-                                     "allocation ID") &&
-                  cloud_job_set_assigned_machine(j, json_get_string(address, "networkInterfaceId"));
 
-        json_decref(list);
-        return ok;
+        return list &&
+               cloud_job_store_id(j, j->cache->address_id, json_get_string(address, "allocationId"),
+                                  "allocation ID") &&
+               cloud_job_set_assigned_machine(j, json_get_string(address, "networkInterfaceId"));
 }
 
 /* Fails the job if the interface's primary address already has a different Elastic IP. Associating the
  * virtual IP would displace that one. If the interface cannot be read, an assignment uses the last result. */
 static bool has_no_other_elastic_ip(struct cloud_job *j)
 {
-        json_t *list = describe_own_interface(j);
+        json_auto_t *list = describe_own_interface(j);
         const json_t *association = json_object_get(json_array_get(list, 0), "association");
         const char *other = json_get_string(association, "publicIp");
 
@@ -163,11 +157,9 @@ static bool has_no_other_elastic_ip(struct cloud_job *j)
                 return j->operation == CLOUD_ASSIGN && j->cache->is_vacant && cloud_job_tolerate_failure(j);
         j->cache->is_vacant =
                 !json_get_string(association, "allocationId")[0] || cloud_job_matches_address(j, other);
-        bool ok = j->cache->is_vacant ||
-                  cloud_job_fail(j, CLOUD_REFUSED, "%s already has the Elastic IP %s, and can have only one",
-                                 j->vip->device, other);
-        json_decref(list);
-        return ok;
+        return j->cache->is_vacant ||
+               cloud_job_fail(j, CLOUD_REFUSED, "%s already has the Elastic IP %s, and can have only one",
+                              j->vip->device, other);
 }
 
 static bool associate_address(struct cloud_job *j, enum aws_mode mode)

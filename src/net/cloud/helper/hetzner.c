@@ -245,10 +245,8 @@ static bool floating_ip_check_assignable(struct cloud_job *j)
                 return false;
         j->cache->has_primary_ip = 1;
         text_format(path, sizeof(path), "/floating_ips/%s", j->cache->address_id);
-        json_t *json = call_api(j, "PUT", path, json_object());
-        bool ok = json != NULL;
-        json_decref(json);
-        return ok;
+        json_auto_t *json = call_api(j, "PUT", path, json_object());
+        return json != NULL;
 }
 
 static bool floating_ip_assign(struct cloud_job *j)

@@ -1,6 +1,7 @@
 /* OpenStack: floating IPs of the network service (Neutron), with a token that the identity service (Keystone)
  * issues for an application credential. The holder of an address is a port. */
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "net/cloud/helper/http.h"
@@ -67,7 +68,7 @@ static bool find_network_service(struct cloud_job *j, const json_t *catalog)
                         : region[0] ? "no network service in the region "
                                     : "no network service",
                         region);
-        if (strncmp(j->account->url, "https:", 6) == 0 && strncmp(url, "https:", 6) != 0)
+        if (text_starts_with(j->account->url, "https:") && !text_starts_with(url, "https:"))
                 return cloud_job_fail(
                         j, CLOUD_REFUSED,
                         "the network service %s does not use https, so the token is not sent to it", url);
@@ -215,18 +216,16 @@ static bool find_own_port(struct cloud_job *j)
 
         if (j->cache->own_id[0])
                 return true;
-        json_t *ports = cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : NULL;
+        json_auto_t *ports =
+                cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : NULL;
         const json_t *port = choose_port(ports, j->vip->device);
         const char *fixed = first_ipv4(port);
-        bool ok = fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
-                                  cloud_job_store_id(j, j->cache->own_id, json_get_string(port, "id"),
-                                                     "port ID")
-                        : cloud_job_fail(
-                                  j, CLOUD_REFUSED,
-                                  "the project has no port with the MAC address and the IPv4 address of %s",
-                                  j->vip->device);
-        json_decref(ports);
-        return ok;
+        return fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
+                               cloud_job_store_id(j, j->cache->own_id, json_get_string(port, "id"), "port ID")
+                     : cloud_job_fail(
+                               j, CLOUD_REFUSED,
+                               "the project has no port with the MAC address and the IPv4 address of %s",
+                               j->vip->device);
 }
 
 /* Returns false while Neutron might still be working on an assignment to this node. Some drivers leave the

@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "resource/director/director_internal.h"
 
 #include <errno.h>
@@ -12,14 +13,13 @@
 
 void ipvs_set_sysctl(const char *name, const char *value, const char *consequence)
 {
-        char path[96];
+        const char *path = PATH_FORMAT("/proc/sys/net/ipv4/vs/%s", name);
+        int error = file_write_value(path, value);
 
-        snprintf(path, sizeof(path), "/proc/sys/net/ipv4/vs/%s", name);
-        FILE *file = fopen(path, "we");
-        if (!file || fputs(value, file) == EOF || fclose(file) == EOF)
+        if (error)
                 log_warning(
                         "director: cannot set %s to %s: %s; load balancing continues, but %s until you set this sysctl manually",
-                        path, value, strerror(errno), consequence);
+                        path, value, strerror(-error), consequence);
 }
 
 /* Enables the sysctls `sloppy_tcp` and `sloppy_sctp` if any service uses a hashing scheduler (sh or mh).
@@ -73,12 +73,12 @@ static void enable_connection_expiry(const struct director *d)
         ipvs_set_sysctl("expire_nodest_conn", "1", "connections to a removed real server can hang");
         ipvs_set_sysctl("expire_quiescent_template", "1",
                         "persistent clients can stay on a real server whose weight is 0");
-        FILE *file = fopen(path, "we");
-        if (!file || fputs(now, file) == EOF || fclose(file) == EOF)
+        int error = file_write_text(path, now, 0666);
+        if (error)
                 log_warning(
                         "director: cannot write %s: %s; load balancing is not affected, because the file only "
                         "records that the IPVS sysctl settings were applied",
-                        path, strerror(errno));
+                        path, strerror(-error));
 }
 
 void director_apply_ipvs_sysctls(const struct director *d)

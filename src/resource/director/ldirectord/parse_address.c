@@ -2,6 +2,7 @@
  * ldirectord.cf. See parse_address.h. */
 #include "resource/director/ldirectord/parse_address.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -79,15 +80,11 @@ static int resolve_host(const struct ldirectord_address_context *at, const char 
 
 int ldirectord_parse_port(const struct ldirectord_address_context *at, const char *text, uint16_t *ret_port)
 {
-        char *rest;
-
         if (isdigit((unsigned char)text[0])) {
-                unsigned long port = strtoul(text, &rest, 10);
-                if (*rest || port > UINT16_MAX)
+                if (!number_parse_u16(text, ret_port))
                         return set_error(
                                 at, "'%s' is not a valid port; use a number up to 65535 or a service name",
                                 text);
-                *ret_port = (uint16_t)port;
                 return 0;
         }
         if (!at->lookup || at->lookup->resolve_port(at->lookup->user, text, at->protocol, ret_port) < 0)

@@ -2,6 +2,7 @@
  * defaults. The values are parsed in keywords.c. */
 #include "resource/director/ldirectord/parser_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/director/ldirectord/parse_address.h"
 
@@ -13,8 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 static const struct {
         uint16_t port;
@@ -345,8 +344,7 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
         *ret_file = (struct ldirectord_file){
                 .common = {.checkinterval = 10, .checkcount = 1, .failurecount = 1, .cleanstop = true}};
         *ret_error = (struct ldirectord_error){0};
-        if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-                text += strlen(BYTE_ORDER_MARK);
+        text += encoding_bom_size(text);
         for (int line = 1; *text && !error; line++) {
                 size_t n = strcspn(text, "\n");
                 char *copy = strndup(text, n);

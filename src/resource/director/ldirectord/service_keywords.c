@@ -2,6 +2,7 @@
  * from keywords.c. */
 #include "resource/director/ldirectord/parser_internal.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -127,13 +128,7 @@ static int parse_netmask(struct ldirectord_parser *r, const char *value)
 
 static struct ldirectord_server *append_server(struct ldirectord_service *s)
 {
-        struct ldirectord_server *grown = reallocarray(s->server, s->server_count + 1, sizeof(*grown));
-
-        if (!grown)
-                return NULL;
-        s->server = grown;
-        grown[s->server_count] = (struct ldirectord_server){0};
-        return &grown[s->server_count++];
+        return ARRAY_APPEND(s->server, s->server_count);
 }
 
 /* Maximum number of servers per service. A larger address range is probably a typing error. */

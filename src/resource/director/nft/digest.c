@@ -1,6 +1,8 @@
 /* Reads the chains, rules and sets of an nftables table over netlink, and hashes them. See digest.h. */
 #include "resource/director/nft/digest.h"
 
+#include "base/array.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
@@ -13,7 +15,6 @@
 
 #define DIGEST_ATTEMPTS_MAX 5
 #define REPLY_SIZE          (1 << 16)
-#define SET_ARRAY_INCREMENT 64
 #define ATTRIBUTES_MAX      32 /* limit for netlink attribute type numbers; the digest needs none above it */
 
 struct set_entry {
@@ -132,14 +133,8 @@ static int on_set_reply(const struct nlmsghdr *message, void *user)
         w->sum += finalize_hash(digest);
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)
                 return MNL_CB_OK; /* Skip the elements of a dynamic set, because traffic changes them. */
-        if (w->set_count == w->set_capacity) {
-                size_t capacity = 2 * w->set_capacity + SET_ARRAY_INCREMENT;
-                struct set_entry *grown = reallocarray(w->set, capacity, sizeof(*grown));
-                if (!grown)
-                        return MNL_CB_ERROR;
-                w->set = grown;
-                w->set_capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(w->set, w->set_capacity, w->set_count + 1))
+                return MNL_CB_ERROR;
         struct set_entry *s = &w->set[w->set_count++];
         strncpy(s->name, mnl_attr_get_str(by[NFTA_SET_NAME]), sizeof(s->name) - 1);
         s->name[sizeof(s->name) - 1] = '\0';

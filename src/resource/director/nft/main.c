@@ -11,6 +11,7 @@
  *   counts   Prints "NAME CONNECTIONS ACTIVE INACTIVE" for each server (object_names.h).
  *
  * On failure, the program prints one line to standard output and exits with status 1. */
+#include "base/array.h"
 #include "resource/director/nft/conntrack.h"
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/protocol.h"
@@ -127,12 +128,8 @@ static bool extract_conntrack_flush_list(char *text, struct conntrack_flush_list
                         memmove(to, line, whole);
                         to += whole;
                 } else {
-                        if (f->count == f->capacity) {
-                                f->capacity = 2 * f->capacity + 16;
-                                f->list = reallocarray(f->list, f->capacity, sizeof(*f->list));
-                                if (!f->list)
-                                        return false;
-                        }
+                        if (!ARRAY_RESERVE(f->list, f->capacity, f->count + 1))
+                                return false;
                         struct nft_server_connections *c = &f->list[f->count++];
                         *c = (struct nft_server_connections){.flush = true};
                         snprintf(c->name, sizeof(c->name), "%.*s", (int)(n - strlen(CONNTRACK_FLUSH_PREFIX)),

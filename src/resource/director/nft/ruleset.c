@@ -2,6 +2,7 @@
  * and run by haven-nft. See ruleset.h. */
 #include "resource/director/nft/ruleset.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/validate/validate.h"
 #include "resource/director/nft/object_names.h"
@@ -19,27 +20,15 @@
 static_assert(NFT_SERVERS_MAX == SLOTS_MAX - 1 && NFT_HASHED_SERVERS_MAX == HASH_SLOT_COUNT - 1,
               "the configuration is validated against the same limits");
 
-static bool is_one_of(const char *name, const char *const *list, size_t count)
-{
-        for (size_t i = 0; i < count; i++)
-                if (strcmp(list[i], name) == 0)
-                        return true;
-        return false;
-}
-
 static bool uses_hash_scheduler(const struct virtual_service *s)
 {
-        static const char *const hashing[] = {"sh", "mh"};
-
-        return is_one_of(s->scheduler, hashing, ARRAY_SIZE(hashing));
+        return TEXT_IS_ONE_OF(s->scheduler, "sh", "mh");
 }
 
 static bool is_scheduler_supported(const struct virtual_service *s)
 {
         /* In IPVS, lc, wlc, sed and nq count connections. Here they are treated as weighted round robin. */
-        static const char *const turning[] = {"rr", "wrr", "lc", "wlc", "sed", "nq"};
-
-        return uses_hash_scheduler(s) || is_one_of(s->scheduler, turning, ARRAY_SIZE(turning));
+        return uses_hash_scheduler(s) || TEXT_IS_ONE_OF(s->scheduler, "rr", "wrr", "lc", "wlc", "sed", "nq");
 }
 
 bool nft_supports_service(const struct virtual_service *s, char why[static NFT_ERROR_SIZE])

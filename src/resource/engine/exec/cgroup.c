@@ -1,8 +1,11 @@
 /* Creates, kills, monitors and removes the cgroups of resources through the cgroup v2 file system. */
 #include "resource/engine/exec/cgroup.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/handle.h"
+#include "base/path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -47,14 +49,14 @@ int resource_cgroup_create(const char *path)
 
         snprintf(above, sizeof(above), "%s", path);
         *strrchr(above, '/') = '\0';
-        if (mkdir(above, 0755) == -1 && errno != EEXIST)
+        if (directory_create(above, 0755) < 0)
                 return -errno;
         /* Remove an existing empty cgroup and create it again, because it might have been killed through
          * cgroup.kill earlier. Since Linux 6.14, a process that is cloned directly into such a cgroup is
          * killed immediately. The kernel counts the kills of each cgroup, and kills the new process if the
          * count differs from that of its parent's cgroup. */
         rmdir(path);
-        return mkdir(path, 0755) == -1 && errno != EEXIST ? -errno : 0;
+        return directory_create(path, 0755);
 }
 
 void resource_cgroup_remove(const char *path)
@@ -73,18 +75,13 @@ void resource_cgroup_remove(const char *path)
 /* Calls `fn` for each process in the cgroup until `fn` returns true. Returns true in that case. */
 static bool for_each_process(const char *path, bool fn(pid_t pid, void *user), void *user)
 {
-        char file[CGROUP_PATH_SIZE + 32];
-        bool found = false;
+        auto_fclose FILE *f = file_open_stream(PATH_FORMAT("%s/cgroup.procs", path));
         long pid;
 
-        snprintf(file, sizeof(file), "%s/cgroup.procs", path);
-        FILE *f = fopen(file, "re");
-        if (!f)
-                return false;
-        while (!found && fscanf(f, "%ld", &pid) == 1)
-                found = fn((pid_t)pid, user);
-        fclose(f);
-        return found;
+        while (f && fscanf(f, "%ld", &pid) == 1)
+                if (fn((pid_t)pid, user))
+                        return true;
+        return false;
 }
 
 static bool matches_pid(pid_t pid, void *user)
@@ -118,47 +115,27 @@ static bool kill_pid(pid_t pid, void *user)
 
 int resource_cgroup_kill(const char *path)
 {
-        char file[CGROUP_PATH_SIZE + 32];
-        int error = 0;
-
         if (!path[0])
                 return 0;
-        snprintf(file, sizeof(file), "%s/cgroup.kill", path);
-        int fd = open(file, O_WRONLY | O_CLOEXEC);
-        if (fd == -1) {
-                for (int i = 0; i < KILL_PASSES_MAX && liveness_cgroup_is_populated(path); i++)
-                        for_each_process(path, kill_pid, NULL);
-                return 0;
-        }
-        if (write(fd, "1", 1) == -1)
-                error = -errno;
-        close(fd);
-        return error;
+        auto_close int fd = open(PATH_FORMAT("%s/cgroup.kill", path), O_WRONLY | O_CLOEXEC);
+        if (fd != -1)
+                return write(fd, "1", 1) == -1 ? -errno : 0;
+        for (int i = 0; i < KILL_PASSES_MAX && liveness_cgroup_is_populated(path); i++)
+                for_each_process(path, kill_pid, NULL);
+        return 0;
 }
 
 int resource_cgroup_freeze(const char *path, bool frozen)
 {
-        char file[CGROUP_PATH_SIZE + 32];
-
-        if (!path[0])
-                return -ENOTSUP;
-        snprintf(file, sizeof(file), "%s/cgroup.freeze", path);
-        int fd = open(file, O_WRONLY | O_CLOEXEC);
-        if (fd == -1)
-                return -errno;
-        int error = write(fd, frozen ? "1" : "0", 1) == -1 ? -errno : 0;
-        close(fd);
-        return error;
+        return path[0] ? file_write_value(PATH_FORMAT("%s/cgroup.freeze", path), frozen ? "1" : "0")
+                       : -ENOTSUP;
 }
 
 const char *resource_cgroup_freeze_blocker(const char *root)
 {
-        char file[CGROUP_PATH_SIZE + 32];
-
         if (!root[0])
                 return "cgroup version 2 is not mounted, or havend may not create cgroups there";
-        snprintf(file, sizeof(file), "%s/cgroup.freeze", root);
-        return access(file, F_OK) == 0
+        return access(PATH_FORMAT("%s/cgroup.freeze", root), F_OK) == 0
                        ? NULL
                        : "the kernel has no cgroup freezer, which requires Linux 5.2 or later";
 }
@@ -214,15 +191,13 @@ struct resource_cgroup_waiter *resource_cgroup_waiter_new(uv_loop_t *loop, const
                                                           cgroup_empty_fn *on_empty, void *user)
 {
         struct resource_cgroup_waiter *w = calloc(1, sizeof(*w));
-        char file[CGROUP_PATH_SIZE + 32];
 
         if (!w)
                 return NULL;
         w->on_empty = on_empty;
         w->user = user;
         w->already_empty_timer = loop_timer_new(loop, on_already_empty, w);
-        snprintf(file, sizeof(file), "%s/cgroup.events", path);
-        w->fd = path[0] ? open(file, O_RDONLY | O_CLOEXEC) : -1;
+        w->fd = path[0] ? open(PATH_FORMAT("%s/cgroup.events", path), O_RDONLY | O_CLOEXEC) : -1;
         bool unreadable = path[0] && w->fd == -1 && errno != ENOENT && errno != ENODEV;
         /* Read cgroup.events before polling it, because the kernel signals the changes that occur after the
          * last read. */

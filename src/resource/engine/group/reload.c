@@ -4,6 +4,7 @@
 #include "resource/engine/group/group_internal.h"
 
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/validate/validate.h"
 
@@ -194,10 +195,7 @@ static bool starts_after(const struct resource_group *g, const struct resource_g
         const struct config *c = g->context->setup.config;
         int i = config_find_group(c, g->name);
 
-        for (char *const *name = i < 0 ? NULL : c->group[i].after; name && *name; name++)
-                if (strcmp(*name, first->name) == 0)
-                        return true;
-        return false;
+        return i >= 0 && text_is_listed(first->name, c->group[i].after);
 }
 
 bool group_maintenance_blocks_restart(const struct resource_group *g)

@@ -51,14 +51,9 @@ void director_file_cache_save(const struct resource *r, struct director_plan *p)
 
 static bool is_cached_copy_of(const char *path, const char *of_path)
 {
-        char line[PATH_SIZE + 4] = "";
-        FILE *file = fopen(path, "re");
+        char line[PATH_SIZE + 4];
 
-        if (file && !fgets(line, sizeof(line), file))
-                line[0] = '\0';
-        if (file)
-                fclose(file);
-        line[strcspn(line, "\n")] = '\0';
+        (void)file_read_line(path, line, sizeof(line));
         return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
 }
 

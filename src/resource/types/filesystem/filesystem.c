@@ -3,6 +3,7 @@
 #include "resource/types/filesystem/filesystem.h"
 
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/resource/mount_point.h"
 
@@ -145,9 +146,8 @@ bool filesystem_is_fsck_running(struct program_resource *p)
         char path[PROGRAM_PATH_SIZE], text[64];
 
         program_state_file_path(p, "filesystem", path);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
-        if (strncmp(text, "checking", 8) != 0)
+        (void)file_read_text(path, text, sizeof(text));
+        if (!text_starts_with(text, "checking"))
                 return false;
         text_format(p->r.text, sizeof(p->r.text), "checking the file system before mounting it%s%s",
                     text[8] ? ":" : "", text + 8);
@@ -161,13 +161,11 @@ bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written)
         uint64_t sectors;
 
         program_state_file_path(p, "filesystem", path);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(path, text, sizeof(text));
         if (sscanf(text, "%u:%u", &high, &low) != 2)
                 return false;
         text_format(path, sizeof(path), "/sys/dev/block/%u:%u/stat", high, low);
-        n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(path, text, sizeof(text));
         if (sscanf(text, "%*u %*u %*u %*u %*u %*u %" SCNu64, &sectors) != 1 || sectors == *written)
                 return false;
         *written = sectors;

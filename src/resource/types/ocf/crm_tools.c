@@ -3,6 +3,8 @@
 #include "resource/types/ocf/crm_tools.h"
 
 #include "base/log.h"
+#include "base/net/socket.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/engine/exec/program.h"
 
@@ -13,7 +15,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #define QUERIES_MAX 32 /* The maximum number of concurrent queries from the emulated Pacemaker tools. */
@@ -328,16 +329,12 @@ static int create_tools_directory(struct crm_tools *t)
 
 static int open_listener(struct crm_tools *t)
 {
-        struct sockaddr_un at = {.sun_family = AF_UNIX};
+        int fd = socket_listen_unix(PATH_FORMAT("%s/socket", t->directory), SOCK_SEQPACKET | SOCK_NONBLOCK,
+                                    0600, QUERIES_MAX);
 
-        if (text_format(at.sun_path, sizeof(at.sun_path), "%s/socket", t->directory) >=
-            sizeof(at.sun_path) - 1)
-                return -ENAMETOOLONG;
-        unlink(at.sun_path);
-        t->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        if (t->fd == -1 || bind(t->fd, (struct sockaddr *)&at, sizeof(at)) == -1 ||
-            chmod(at.sun_path, 0600) == -1 || listen(t->fd, QUERIES_MAX) == -1)
-                return -errno;
+        if (fd < 0)
+                return fd;
+        t->fd = fd;
         t->listener_watch = loop_watch_new(t->context->setup.loop, t->fd, UV_READABLE, on_connection, t);
         t->poll_timer = loop_timer_new(t->context->setup.loop, on_poll_timer, t);
         return t->listener_watch && t->poll_timer ? 0 : -ENOMEM;

@@ -1,23 +1,16 @@
 /* Decides whether changed parameters of an OCF resource are reloadable, and keeps them until they are applied. */
 #include "resource/types/ocf/ocf_reload.h"
 
-#include <errno.h>
-#include <string.h>
+#include "base/parse.h"
 
-static bool list_contains(char *const *list, const char *entry)
-{
-        for (; list && *list; list++)
-                if (strcmp(*list, entry) == 0)
-                        return true;
-        return false;
-}
+#include <errno.h>
 
 /* Returns true if each NAME=VALUE entry of `a` either appears unchanged in `b`, or can be changed by the
  * agent's action reload-agent. */
 static bool are_changes_reloadable(const struct ocf_metadata *advice, char *const *a, char *const *b)
 {
         for (; a && *a; a++)
-                if (!list_contains(b, *a) && !ocf_metadata_can_reload_parameter(advice, *a))
+                if (!text_is_listed(*a, b) && !ocf_metadata_can_reload_parameter(advice, *a))
                         return false;
         return true;
 }

@@ -7,8 +7,11 @@
  * RUN_DIR/process.GROUP.NAME, which holds the guard's PID and start time (field 22 of /proc/PID/stat). */
 #include "base/child/child.h"
 #include "base/child/pre_exec.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
@@ -124,18 +127,12 @@ static void process_resource_destroy(struct resource *r)
  * nor the processes survive a reboot. */
 static int write_pid_file(const struct process_resource *p)
 {
-        char fresh[PATH_MAX + 8], text[PID_FILE_TEXT_SIZE];
-        int n = snprintf(text, sizeof(text), "%d %llu\n", p->pid, liveness_process_start_time(p->pid));
-        int error = 0;
+        const char *fresh = PATH_FORMAT("%s.new", p->pid_file);
+        char text[PID_FILE_TEXT_SIZE];
 
-        snprintf(fresh, sizeof(fresh), "%s.new", p->pid_file);
-        int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-        if (fd == -1)
-                return -errno;
-        if (write(fd, text, (size_t)n) != n || rename(fresh, p->pid_file) == -1)
-                error = errno ? -errno : -EIO;
-        close(fd);
-        return error;
+        snprintf(text, sizeof(text), "%d %llu\n", p->pid, liveness_process_start_time(p->pid));
+        int error = file_write_text(fresh, text, 0600);
+        return !error && rename(fresh, p->pid_file) == -1 ? -errno : error;
 }
 
 /* Resumes supervising the haven-guard process named in the PID file, if that same process still runs in the
@@ -146,11 +143,10 @@ static int adopt_guard_from_pid_file(struct process_resource *p)
         char text[PID_FILE_TEXT_SIZE];
         unsigned long long ticks;
         int pid;
-        ssize_t n = file_read(p->pid_file, text, sizeof(text) - 1);
+        ssize_t n = file_read_text(p->pid_file, text, sizeof(text));
 
         if (n <= 0)
                 return n == -ENOENT ? 0 : (int)n;
-        text[n] = '\0';
         if (sscanf(text, "%d %llu", &pid, &ticks) != 2 || pid <= 1)
                 return 0;
         int fd = (int)syscall(SYS_pidfd_open, pid, 0);
@@ -278,23 +274,21 @@ static int spawn_guard_with_fallback(struct process_resource *p, int go)
 
 static bool has_pid_namespace(const struct process_resource *p)
 {
-        char path[48];
         struct stat own, guard;
 
-        snprintf(path, sizeof(path), "/proc/%d/ns/pid", (int)p->pid);
-        return stat("/proc/self/ns/pid", &own) == 0 && stat(path, &guard) == 0 && own.st_ino != guard.st_ino;
+        return stat("/proc/self/ns/pid", &own) == 0 &&
+               stat(PATH_FORMAT("/proc/%d/ns/pid", (int)p->pid), &guard) == 0 && own.st_ino != guard.st_ino;
 }
 
 /* Kills the children of haven-guard and their process groups. haven-guard is a subreaper, so its children
  * include daemons that have detached. Returns false if permission to kill one of them is denied. */
 static bool kill_guard_children(const struct process_resource *p)
 {
-        char path[64];
         bool permitted = true;
         int pid;
 
-        snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)p->pid, (int)p->pid);
-        FILE *children = fopen(path, "re");
+        auto_fclose FILE *children =
+                file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", (int)p->pid, (int)p->pid));
         if (!children)
                 return true;
         /* Make sure that haven-guard still exists now that the file is open. Otherwise its PID might have
@@ -305,7 +299,6 @@ static bool kill_guard_children(const struct process_resource *p)
                         if (kill(pid, SIGKILL) == -1 && errno == EPERM)
                                 permitted = false;
                 }
-        fclose(children);
         return permitted;
 }
 
@@ -575,7 +568,7 @@ static void on_guard_exit(void *user, int status)
 /* Returns the number of a signal such as "TERM" or "SIGTERM", or SIGTERM if the name is unknown. */
 static int signal_by_name(const char *name)
 {
-        if (!strncmp(name, "SIG", 3))
+        if (text_starts_with(name, "SIG"))
                 name += 3;
         for (int s = 1; s < NSIG; s++)
                 if (sigabbrev_np(s) && !strcmp(sigabbrev_np(s), name))

@@ -3,6 +3,7 @@
 #include "resource/types/service/systemd_bus_internal.h"
 
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/types/service/unit_command.h"
 
@@ -65,16 +66,9 @@ void systemd_unit_free(struct systemd_unit *u)
 
 /* ---- Replies from systemd ---- */
 
-static bool is_in_list(const char *name, const char *const *names)
-{
-        while (*names && strcmp(*names, name) != 0)
-                names++;
-        return *names;
-}
-
 static enum systemd_error classify_error(const char *name)
 {
-        static const char *const away[] = {
+        static char *const away[] = {
                 "org.freedesktop.DBus.Error.NoReply",
                 "org.freedesktop.DBus.Error.Disconnected",
                 "org.freedesktop.DBus.Error.ServiceUnknown",
@@ -83,22 +77,22 @@ static enum systemd_error classify_error(const char *name)
                 "org.freedesktop.DBus.Error.TimedOut",
                 "org.freedesktop.systemd1.ShuttingDown", /* D-Bus is stopping, and will come back. */
                 NULL};
-        static const char *const never[] = {"org.freedesktop.systemd1.NoSuchUnit",
-                                            "org.freedesktop.systemd1.LoadFailed",
-                                            "org.freedesktop.systemd1.UnitMasked",
-                                            "org.freedesktop.systemd1.BadUnitSetting",
-                                            "org.freedesktop.systemd1.OnlyByDependency",
-                                            "org.freedesktop.systemd1.JobTypeNotApplicable",
-                                            "org.freedesktop.DBus.Error.InvalidArgs",
-                                            "org.freedesktop.DBus.Error.AccessDenied",
-                                            NULL};
+        static char *const never[] = {"org.freedesktop.systemd1.NoSuchUnit",
+                                      "org.freedesktop.systemd1.LoadFailed",
+                                      "org.freedesktop.systemd1.UnitMasked",
+                                      "org.freedesktop.systemd1.BadUnitSetting",
+                                      "org.freedesktop.systemd1.OnlyByDependency",
+                                      "org.freedesktop.systemd1.JobTypeNotApplicable",
+                                      "org.freedesktop.DBus.Error.InvalidArgs",
+                                      "org.freedesktop.DBus.Error.AccessDenied",
+                                      NULL};
 
         /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
          * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are
          * temporary, unless this machine does not run systemd at all. */
-        if (is_in_list(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
+        if (text_is_listed(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
                 return libsystemd_has_manager() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
-        return is_in_list(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
+        return text_is_listed(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
 }
 
 /* Returns true if `m` is an error reply, and classifies the error. Sets `last_error` if systemd did not

@@ -89,13 +89,7 @@ static bool run_editor(const char *path, char why[static ADMIN_ERROR_SIZE])
 
 static bool is_modified(const struct edit *e)
 {
-        size_t size = strlen(e->original);
-        char *text = config_xcalloc(size + 1, 1);
-        bool same =
-                file_read(e->copy, text, size + 1) == (ssize_t)size && memcmp(text, e->original, size) == 0;
-
-        free(text);
-        return !same;
+        return !file_has_content(e->copy, e->original, strlen(e->original));
 }
 
 /* Returns the first letter of the answer in lower case, or 'n' at the end of the input. */

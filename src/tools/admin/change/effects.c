@@ -3,6 +3,7 @@
 #include "tools/admin/change/effects.h"
 
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
 #include "config/output/diff.h"
@@ -94,10 +95,7 @@ static bool has_only_addresses(const struct config_group *g)
 static bool restarts_with(const struct admin_session *s, const struct config_group *g,
                           const struct config_group *first)
 {
-        for (char *const *name = g->restart_with; name && *name; name++)
-                if (strcmp(*name, first->name) == 0)
-                        return true;
-        return g->everywhere || first->everywhere ||
+        return text_is_listed(first->name, g->restart_with) || g->everywhere || first->everywhere ||
                strcmp(find_group_owner(s->status, g->name), find_group_owner(s->status, first->name)) == 0;
 }
 

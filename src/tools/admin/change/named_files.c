@@ -114,15 +114,6 @@ static const char *hidden_path(const char *path, const char *suffix, char hidden
         return hidden;
 }
 
-static bool has_content(const char *path, const uint8_t *bytes, size_t size)
-{
-        uint8_t *present = config_xcalloc(size + 1, 1);
-        bool same = file_read(path, present, size + 1) == (ssize_t)size && memcmp(present, bytes, size) == 0;
-
-        free(present);
-        return same;
-}
-
 /* A user or group that this node lacks is replaced by root, which gives nobody more access. */
 static bool write_named_file(char *path, const json_t *file, const uint8_t *bytes, size_t size,
                              char why[static ADMIN_ERROR_SIZE])
@@ -130,7 +121,7 @@ static bool write_named_file(char *path, const json_t *file, const uint8_t *byte
         const struct passwd *user = getpwnam(json_get_string(file, "user"));
         const struct group *group = getgrnam(json_get_string(file, "group"));
 
-        admin_create_parent_directories(path);
+        directory_create_parents(path);
         int error = -file_replace(path, bytes, size, 0600);
         if (!error &&
             ((geteuid() == 0 && chown(path, user ? user->pw_uid : 0, group ? group->gr_gid : 0) == -1) ||
@@ -147,7 +138,7 @@ static bool stage_named_file(const json_t *request, const json_t *file, const ui
         struct stat st;
         bool exists = lstat(path, &st) == 0;
 
-        if (exists && has_content(path, bytes, size))
+        if (exists && file_has_content(path, bytes, size))
                 return true;
         if (exists && (!json_get_bool(request, "replace") || !S_ISREG(st.st_mode))) {
                 json_array_append_new(notes, json_sprintf("warning: %s differs from the file on %s%s", path,

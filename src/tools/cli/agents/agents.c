@@ -2,6 +2,9 @@
 #include "tools/cli/agents/agents.h"
 
 #include "base/child/run.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/path.h"
 #include "config/schema/schema.h"
 #include "state/paths.h"
 
@@ -27,12 +30,10 @@ static int compare_by_name(const void *a, const void *b)
  * are skipped, because some packages install a library next to their agents. */
 static void add_provider_agents(char ***list, size_t *count, const char *provider)
 {
-        char path[AGENT_PATH_SIZE + NAME_MAX];
         struct dirent *e;
         struct stat st;
 
-        snprintf(path, sizeof(path), "%s/resource.d/%s", agent_root_directory(), provider);
-        DIR *dir = opendir(path);
+        DIR *dir = opendir(PATH_FORMAT("%s/resource.d/%s", agent_root_directory(), provider));
         while (dir && (e = readdir(dir))) {
                 if (e->d_name[0] == '.' || fstatat(dirfd(dir), e->d_name, &st, 0) == -1 ||
                     !S_ISREG(st.st_mode) || !(st.st_mode & S_IXUSR))
@@ -47,17 +48,13 @@ static void add_provider_agents(char ***list, size_t *count, const char *provide
 
 char **agents_list_installed(void)
 {
-        char path[AGENT_PATH_SIZE], **list = calloc(1, sizeof(*list));
+        char **list = calloc(1, sizeof(*list));
         size_t count = 0;
-        struct dirent *e;
 
-        snprintf(path, sizeof(path), "%s/resource.d", agent_root_directory());
-        DIR *dir = opendir(path);
-        while (dir && (e = readdir(dir)))
+        auto_closedir DIR *dir = opendir(PATH_FORMAT("%s/resource.d", agent_root_directory()));
+        for (const struct dirent *e; (e = directory_next(dir));)
                 if (e->d_name[0] != '.')
                         add_provider_agents(&list, &count, e->d_name);
-        if (dir)
-                closedir(dir);
         if (!list)
                 abort();
         list[count] = NULL;

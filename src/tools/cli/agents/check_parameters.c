@@ -4,6 +4,7 @@
 #include "tools/cli/agents/agents.h"
 
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 #include "config/validate/validate.h"
@@ -88,13 +89,8 @@ static bool is_number(const char *text)
  * matters because that library silently treats any other value, including a typo, as "no". */
 static bool is_boolean(const char *text)
 {
-        static const char *const known[] = {"yes", "true",  "1", "on",  "ja",   "y",
-                                            "no",  "false", "0", "off", "nein", "n"};
-
-        for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-                if (strcasecmp(text, known[i]) == 0)
-                        return true;
-        return false;
+        return TEXT_IS_ONE_OF_NOCASE(text, "yes", "true", "1", "on", "ja", "y", "no", "false", "0", "off",
+                                     "nein", "n");
 }
 
 static bool is_allowed_choice(const json_t *parameter, const char *text)

@@ -1,5 +1,6 @@
 /* The part of `haven check` that deals with directors (load balancers). It validates their ldirectord files,
  * checks IP forwarding, and reports whether established connections survive a failover. */
+#include "base/file.h"
 #include "resource/director/plan.h"
 #include "tools/cli/commands/drill_client.h"
 #include "tools/cli/offline.h"
@@ -68,14 +69,11 @@ static void warn_if_forwarding_off(const struct config_group *g, const struct co
         for (size_t i = 0; i < sizeof(setting) / sizeof(setting[0]); i++) {
                 const struct config_real_server *behind =
                         find_nat_real_server(r->director, setting[i].family);
-                FILE *f = behind ? fopen(setting[i].path, "re") : NULL;
-                if (f && fgetc(f) == '0')
+                if (behind && file_read_number(setting[i].path, 1) == 0)
                         fprintf(stderr,
                                 "on this machine: group %s: director %s: %s is 0, so responses from real server %s "
                                 "cannot reach clients; run 'sysctl -w %s=1' and add the setting to /etc/sysctl.d\n",
                                 g->name, r->name, setting[i].name, behind->name, setting[i].name);
-                if (f)
-                        fclose(f);
         }
 }
 

@@ -5,6 +5,7 @@
 #include "tools/cli/commands/drill_client.h"
 #include "tools/cli/offline.h"
 
+#include "base/cleanup.h"
 #include "base/secret.h"
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
@@ -48,17 +49,12 @@ static bool validate_key_file(const struct config *c, bool installed)
  * is none. */
 static const char *check_secret_contents(const char *path, struct stat *ret_st)
 {
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         char text[1024];
 
-        if (fd == -1 || fstat(fd, ret_st) == -1) {
-                int error = errno;
-                if (fd != -1)
-                        close(fd);
-                return strerror(error);
-        }
+        if (fd == -1 || fstat(fd, ret_st) == -1)
+                return strerror(errno);
         ssize_t n = S_ISREG(ret_st->st_mode) ? read(fd, text, sizeof(text) - 1) : -1;
-        close(fd);
         const char *wrong = n < 0 ? "is not a readable regular file"
                                   : secret_extract_first_line(text, (size_t)n, sizeof(text));
         explicit_bzero(text, sizeof(text));

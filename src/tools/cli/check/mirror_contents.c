@@ -2,6 +2,7 @@
  * like ordinary files, such as databases and disk images that are in use. */
 #include "tools/cli/offline.h"
 
+#include "base/cleanup.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/options.h"
@@ -27,12 +28,9 @@ static bool is_disk_image_in_use(const FTSENT *e)
 {
         if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < WARN_FILE_SIZE_MIN)
                 return false;
-        int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        bool run = fd != -1 && detect_active_vm_image(fd);
+        auto_close int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
-        if (fd != -1)
-                close(fd);
-        return run;
+        return fd != -1 && detect_active_vm_image(fd);
 }
 
 static bool is_sqlite_database(const FTSENT *e)
@@ -42,13 +40,10 @@ static bool is_sqlite_database(const FTSENT *e)
 
         if (e->fts_statp->st_size < WARN_FILE_SIZE_MIN)
                 return false;
-        int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        bool is = fd != -1 && read(fd, header, sizeof(header)) == sizeof(header) &&
-                  memcmp(header, magic, sizeof(magic)) == 0;
+        auto_close int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
-        if (fd != -1)
-                close(fd);
-        return is;
+        return fd != -1 && read(fd, header, sizeof(header)) == sizeof(header) &&
+               memcmp(header, magic, sizeof(magic)) == 0;
 }
 
 static void print_file_warning(const char *tree, const char *path, const char *what)

@@ -2,7 +2,9 @@
  * the nodes have written to it. The actions `measure` and `clear` are in disk_measure.c and disk_clear.c. */
 #include "tools/cli/offline.h"
 
+#include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "quorum/disk/device.h"
 #include "quorum/pill/format.h"
@@ -90,13 +92,12 @@ static int create_backing_file(const char *path, uint64_t bytes)
 
         if (!absent && (!S_ISREG(is.st_mode) || is.st_size != 0))
                 return 0;
-        if (absent && strncmp(path, "/dev/", 5) == 0)
+        if (absent && text_starts_with(path, "/dev/"))
                 return -ENOENT; /* Do not create a file in place of a missing device. */
-        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        auto_close int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
         int error = posix_fallocate(fd, 0, (off_t)bytes);
-        close(fd);
         return -error;
 }
 
@@ -104,12 +105,9 @@ static int create_backing_file(const char *path, uint64_t bytes)
  * with O_EXCL fails with EBUSY (see open(2)). */
 static bool is_device_in_use(const char *path)
 {
-        int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
-        bool used = fd == -1 && errno == EBUSY;
+        auto_close int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
 
-        if (fd != -1)
-                close(fd);
-        return used;
+        return fd == -1 && errno == EBUSY;
 }
 
 static bool detect_active_writer(const struct disk_device *a, const struct disk_header *h, uint8_t *ret_node)

@@ -4,10 +4,10 @@
 #include "tools/cli/local_role.h"
 #include "tools/cli/run/run.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -22,15 +22,14 @@
 /* Parses the value of --wait. A plain number means seconds, as in flock(1). */
 static bool parse_wait_option(const char *text, span *ret_wait)
 {
+        uint64_t seconds;
+
         if (!text)
                 return true;
-        char *end;
-        long long seconds = strtoll(text, &end, 10);
-        if (*text >= '0' && *text <= '9' && *end == '\0' && seconds < 86400 * 365LL) {
-                *ret_wait = span_s(seconds);
-                return true;
-        }
-        return span_parse(text, ret_wait) == 0;
+        if (!number_parse(text, 0, 86400 * 365 - 1, &seconds))
+                return span_parse(text, ret_wait) == 0;
+        *ret_wait = span_s((int64_t)seconds);
+        return true;
 }
 
 /* Explains why the lock was not acquired, and returns the exit status. If the lock is merely held by another

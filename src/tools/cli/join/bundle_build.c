@@ -10,7 +10,6 @@
 #include "config/parser/parser.h"
 #include "state/state_file.h"
 
-#include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,18 +32,14 @@ bool invite_is_cluster_started(const struct invitation *v)
 static uint8_t *read_whole_file(const char *path, size_t *ret_n, uint16_t *ret_mode)
 {
         struct stat st;
+        char *bytes;
+        ssize_t n = stat(path, &st) == 0 ? file_read_all(path, JOIN_MESSAGE_SIZE_MAX, &bytes) : -1;
 
-        if (stat(path, &st) == -1 || st.st_size > JOIN_MESSAGE_SIZE_MAX)
+        if (n < 0)
                 return NULL;
-        uint8_t *bytes = malloc((size_t)st.st_size + 1);
-        ssize_t n = bytes ? file_read(path, bytes, (size_t)st.st_size + 1) : -ENOMEM;
-        if (n < 0) {
-                free(bytes);
-                return NULL;
-        }
         *ret_n = (size_t)n;
         *ret_mode = (uint16_t)(st.st_mode & 0644);
-        return bytes;
+        return (uint8_t *)bytes;
 }
 
 /* Names an included file relative to the directory of the main configuration file `first`. A file outside

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -18,15 +17,6 @@ static bool path_exists(const char *path)
         struct stat st;
 
         return lstat(path, &st) == 0;
-}
-
-static bool file_has_contents(const char *path, const void *bytes, size_t n)
-{
-        char *old = malloc(n + 1);
-        bool same = old && file_read(path, old, n + 1) == (ssize_t)n && memcmp(old, bytes, n) == 0;
-
-        free(old);
-        return same;
 }
 
 /* Renames the file to PATH.before-join, or to PATH.before-join.N with the first free number if that name is
@@ -80,7 +70,7 @@ int join_install_file(struct join_undo_log *p, const char *path, const void *byt
 {
         struct join_undo_entry *here = next_undo_entry(p, path);
         int error = here ? create_parent_directory(path) : -ENAMETOOLONG;
-        bool same = !error && file_has_contents(path, bytes, n);
+        bool same = !error && file_has_content(path, bytes, n);
 
         if (!error && !same && path_exists(path))
                 error = rename_to_backup(here);

@@ -2,6 +2,7 @@
  * mirrored files but is not a cluster node. */
 #include "tools/cli/offline.h"
 
+#include "base/parse.h"
 #include "config/schema/schema.h"
 #include "net/heartbeat/key.h"
 #include "resource/mirror/ipc.h"
@@ -13,10 +14,7 @@
 
 static bool has_receiver(const struct config_resource *r, const char *name)
 {
-        for (char **one = config_as_mirror(r)->receivers; one && *one; one++)
-                if (strcmp(*one, name) == 0)
-                        return true;
-        return false;
+        return text_is_listed(name, config_as_mirror(r)->receivers);
 }
 
 /* Prints those settings of the mirror that also apply on a receiver, a server outside the cluster that gets a

@@ -8,12 +8,13 @@
 
 #include "api/library/run_commands.h"
 #include "api/library/status_file.h"
+#include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "state/paths.h"
 #include "tools/cli/connection.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -23,29 +24,10 @@
 #define CGROUP_REQUEST_TIMEOUT_S 10
 #define RETRY_US                 50000
 
-static bool write_cgroup_file(const char *cgroup, const char *file, const char *text)
-{
-        char path[1100];
-
-        snprintf(path, sizeof(path), "%s/%s", cgroup, file);
-        int fd = open(path, O_WRONLY | O_CLOEXEC);
-        bool done = fd != -1 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-        if (fd != -1)
-                close(fd);
-        return done;
-}
-
 /* Reads a member of the status file (`struct status_file`) that libhaven does not expose. */
 static bool read_status_file_member(const char *directory, void *member, size_t size, off_t offset)
 {
-        char path[600];
-
-        snprintf(path, sizeof(path), "%s/" STATUS_FILE_NAME, directory);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        bool done = fd != -1 && pread(fd, member, size, offset) == (ssize_t)size;
-        if (fd != -1)
-                close(fd);
-        return done;
+        return file_read_at(PATH_FORMAT("%s/" STATUS_FILE_NAME, directory), member, size, offset) == 0;
 }
 
 bool run_node_has_lease(const char *directory)
@@ -107,7 +89,7 @@ enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *d
         char socket[600];
         json_t *answer;
 
-        if (c->cgroup[0] && write_cgroup_file(c->cgroup, "cgroup.procs", "0"))
+        if (c->cgroup[0] && file_write_value(PATH_FORMAT("%s/cgroup.procs", c->cgroup), "0") == 0)
                 return RUN_CGROUP_ENTERED;
         snprintf(socket, sizeof(socket), "%s/" PATH_LOCKS_SOCKET, directory);
         while (!(answer = request_cgroup(socket, name))) {
@@ -132,7 +114,7 @@ enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *d
 void run_cgroup_kill(const struct run_child *c)
 {
         if (c->cgroup[0])
-                write_cgroup_file(c->cgroup, "cgroup.kill", "1");
+                (void)file_write_value(PATH_FORMAT("%s/cgroup.kill", c->cgroup), "1");
 }
 
 void run_cgroup_cleanup(struct run_child *c)

@@ -4,6 +4,11 @@
  * therefore become its children instead of those of init, and it receives SIGCHLD when the last one exits. */
 #include "tools/cli/run/run.h"
 
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -19,14 +24,8 @@ struct pid_list {
 
 static void append_pid(struct pid_list *list, pid_t pid)
 {
-        if (list->count == list->capacity) {
-                pid_t *larger = reallocarray(list->pid, 2 * list->capacity + 64, sizeof(*larger));
-                if (!larger)
-                        return;
-                list->pid = larger;
-                list->capacity = 2 * list->capacity + 64;
-        }
-        list->pid[list->count++] = pid;
+        if (ARRAY_RESERVE(list->pid, list->capacity, list->count + 1))
+                list->pid[list->count++] = pid;
 }
 
 static bool is_preexisting_child(const struct run_child *c, pid_t pid)
@@ -41,22 +40,15 @@ static bool is_preexisting_child(const struct run_child *c, pid_t pid)
  * already had before it started the command. */
 static void list_children(const struct run_child *c, pid_t parent, struct pid_list *list)
 {
-        char path[320];
-        int pid;
+        auto_closedir DIR *threads = opendir(PATH_FORMAT("/proc/%d/task", parent));
 
-        snprintf(path, sizeof(path), "/proc/%d/task", (int)parent);
-        DIR *threads = opendir(path);
-        for (const struct dirent *thread; threads && (thread = readdir(threads));) {
-                snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, thread->d_name);
-                FILE *children = thread->d_name[0] == '.' ? NULL : fopen(path, "re");
+        for (pid_t thread, pid; (thread = proc_next_pid(threads));) {
+                auto_fclose FILE *children =
+                        file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", parent, thread));
                 while (children && fscanf(children, "%d", &pid) == 1)
                         if (!is_preexisting_child(c, pid))
                                 append_pid(list, pid);
-                if (children)
-                        fclose(children);
         }
-        if (threads)
-                closedir(threads);
 }
 
 /* Makes this process a subreaper (PR_SET_CHILD_SUBREAPER), and records the children that it already has,

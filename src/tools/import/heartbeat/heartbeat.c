@@ -2,6 +2,7 @@
  * the links, and haresources.c imports haresources. */
 #include "tools/import/heartbeat/heartbeat.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/import/heartbeat/heartbeat_internal.h"
 
@@ -235,12 +236,7 @@ static void convert_ping_targets(struct heartbeat_importer *h)
 
 static bool is_false_value(const char *word)
 {
-        static const char *const words[] = {"off", "no", "false", "n", "0"};
-
-        for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-                if (strcasecmp(word, words[i]) == 0)
-                        return true;
-        return false;
+        return TEXT_IS_ONE_OF_NOCASE(word, "off", "no", "false", "n", "0");
 }
 
 static void convert_watchdog_and_failback(struct heartbeat_importer *h)

@@ -3,6 +3,7 @@
 #include "tools/import/mon/mon_internal.h"
 
 #include "base/child/run.h"
+#include "base/parse.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static bool needs_m4(const char *path, const char *text)
 {
         size_t n = strlen(path);
 
-        return (n > 3 && strcmp(path + n - 3, ".m4") == 0) || strncmp(text, "define(", 7) == 0 ||
+        return (n > 3 && strcmp(path + n - 3, ".m4") == 0) || text_starts_with(text, "define(") ||
                strstr(text, "\ndefine(");
 }
 
@@ -80,25 +81,18 @@ static char *run_m4(struct import *im, const char *path)
         return im->failed ? NULL : text;
 }
 
-static bool is_one_of(const char *word, const char *const *words)
-{
-        while (*words && strcmp(*words, word) != 0)
-                words++;
-        return *words;
-}
-
 /* Returns the block to which a line with this keyword belongs. */
 static struct directive *find_parent_block(struct directive *at, const char *keyword)
 {
-        static const char *const outer[] = {"watch", "hostgroup", "view", "alias", NULL};
-        static const char *const of_period[] = {
+        static char *const outer[] = {"watch", "hostgroup", "view", "alias", NULL};
+        static char *const of_period[] = {
                 "alert",       "upalert",           "startupalert",   "ackalert",  "disablealert",
                 "alertevery",  "alertafter",        "upalertafter",   "numalerts", "no_comp_alerts",
                 "comp_alerts", "alerts_dont_count", "alertexitrange", NULL};
-        const char *stop = is_one_of(keyword, outer)         ? NULL
-                           : strcmp(keyword, "service") == 0 ? "watch"
-                           : is_one_of(keyword, of_period)   ? "period"
-                                                             : "service";
+        const char *stop = text_is_listed(keyword, outer)       ? NULL
+                           : strcmp(keyword, "service") == 0    ? "watch"
+                           : text_is_listed(keyword, of_period) ? "period"
+                                                                : "service";
 
         while (at->parent && (!stop || strcmp(directive_word(at, 0), stop) != 0)) {
                 if (stop && strcmp(stop, "service") == 0 && strcmp(directive_word(at, 0), "watch") == 0)
@@ -146,26 +140,25 @@ static char *next_argument(char **at)
 static struct directive *split_into_directive(struct import *im, struct directive *in, char *line,
                                               struct input_location at)
 {
-        static const char *const commands[] = {"monitor", "alert", "upalert", "ackalert", NULL};
+        static char *const commands[] = {"monitor", "alert", "upalert", "ackalert", NULL};
         const char **word = arena_alloc(&im->arena, (strlen(line) / 2 + 2) * sizeof(*word));
         size_t count = 0;
         char *rest = NULL;
 
         for (char *w = strtok_r(line, " \t", &rest); w;
-             w = is_one_of(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
+             w = text_is_listed(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
                 word[count++] = w;
         return directive_new(im, in, at, count, word);
 }
 
 static void parse_line(struct mon_parser *p, char *line, struct input_location at)
 {
-        static const char *const records[] = {"watch",   "hostgroup", "view", "alias",
-                                              "service", "period",    NULL};
+        static char *const records[] = {"watch", "hostgroup", "view", "alias", "service", "period", NULL};
         char *equals = strchr(line, '=');
         size_t n = strcspn(line, " \t=");
         const char *keyword = arena_strndup(&p->im->arena, line, n);
 
-        if (p->open_hostgroup && !is_one_of(keyword, records)) {
+        if (p->open_hostgroup && !text_is_listed(keyword, records)) {
                 split_into_directive(p->im, p->open_hostgroup, line, at)->used = true;
                 return;
         }
@@ -178,10 +171,9 @@ static void parse_line(struct mon_parser *p, char *line, struct input_location a
         struct directive *d =
                 split_into_directive(p->im, find_parent_block(p->current_block, keyword), line, at);
         d->comment = directive_take_comments(&p->comment);
-        if (is_one_of(keyword, records))
+        if (text_is_listed(keyword, records))
                 p->current_block = d;
-        if (strcmp(keyword, "hostgroup") == 0 || strcmp(keyword, "view") == 0 ||
-            strcmp(keyword, "alias") == 0) {
+        if (TEXT_IS_ONE_OF(keyword, "hostgroup", "view", "alias")) {
                 p->open_hostgroup = d;
                 p->current_block = p->root;
         }

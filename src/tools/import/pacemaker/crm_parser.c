@@ -2,6 +2,8 @@
  * of elements as for an XML CIB. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
+
 #include <ctype.h>
 #include <string.h>
 
@@ -49,13 +51,8 @@ static struct directive *find_or_add_child(struct crm_parser *c, struct directiv
 
 static bool is_section_keyword(const char *word)
 {
-        static const char *const words[] = {"params",      "meta",       "op",  "operations",
-                                            "utilization", "attributes", "rule"};
-
-        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-                if (strcmp(word, words[i]) == 0)
-                        return true;
-        return false;
+        return TEXT_IS_ONE_OF(word, "params", "meta", "op", "operations", "utilization", "attributes",
+                              "rule");
 }
 
 static const char *attribute_set_name(const char *section)

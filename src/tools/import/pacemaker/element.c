@@ -2,6 +2,7 @@
  * files of the Pacemaker importer. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -91,50 +92,47 @@ bool element_is_drbd(const struct directive *e)
 }
 
 /* Returns whether `value` is in the NULL-terminated list `words`, ignoring case. */
-static bool is_one_of(const char *value, const char *const *words)
+static bool is_one_of(const char *value, char *const *words)
 {
-        while (value && *words && strcasecmp(value, *words) != 0)
-                words++;
-        return value && *words;
+        return value && text_is_listed_nocase(value, words);
 }
 
 bool pcm_is_true(const char *value)
 {
-        return is_one_of(value, (const char *const[]){"true", "on", "yes", "y", "1", NULL});
+        return is_one_of(value, (char *[]){"true", "on", "yes", "y", "1", NULL});
 }
 
 bool pcm_is_false(const char *value)
 {
-        return is_one_of(value, (const char *const[]){"false", "off", "no", "n", "0", NULL});
+        return is_one_of(value, (char *[]){"false", "off", "no", "n", "0", NULL});
 }
 
 bool pcm_role_is_promoted(const char *role)
 {
-        return is_one_of(role, (const char *const[]){"Master", "Promoted", NULL});
+        return is_one_of(role, (char *[]){"Master", "Promoted", NULL});
 }
 
 bool pcm_role_is_unpromoted(const char *role)
 {
-        return is_one_of(role, (const char *const[]){"Slave", "Unpromoted", NULL});
+        return is_one_of(role, (char *[]){"Slave", "Unpromoted", NULL});
 }
 
 bool element_is_address(const struct directive *e)
 {
         return attribute_equals(e, "class", "ocf") &&
-               is_one_of(element_attribute(e, "type"),
-                         (const char *const[]){"IPaddr", "IPaddr2", "IPv6addr", NULL});
+               is_one_of(element_attribute(e, "type"), (char *[]){"IPaddr", "IPaddr2", "IPv6addr", NULL});
 }
 
 bool pcm_is_stop_action(const char *action)
 {
-        return is_one_of(action, (const char *const[]){"stop", "demote", NULL});
+        return is_one_of(action, (char *[]){"stop", "demote", NULL});
 }
 
 bool pcm_is_legacy_meta_attribute(const char *name)
 {
-        return is_one_of(name, (const char *const[]){"target-role", "target_role", "is-managed", "is_managed",
-                                                     "allow-migrate", "allow_migrate", "resource_stickiness",
-                                                     "resource-stickiness", NULL});
+        return is_one_of(name,
+                         (char *[]){"target-role", "target_role", "is-managed", "is_managed", "allow-migrate",
+                                    "allow_migrate", "resource_stickiness", "resource-stickiness", NULL});
 }
 
 double pcm_parse_score(const char *text)

@@ -2,6 +2,7 @@
  * (quorum tiebreaker). */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
 #include "config/output/secret.h"
@@ -263,21 +264,16 @@ static void convert_plug(struct pcm_importer *p, struct import_item *f, const st
                                     arena_format(&p->im->arena, "%s=%s", argument, d->plug[node]));
 }
 
-static bool ends_with(const char *text, const char *end)
-{
-        return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
-}
-
 static bool is_secret_parameter(const char *name, const char *value)
 {
         const char *authority = strstr(value, "://");
 
         if (authority && strchr(authority, '@'))
                 return true;
-        if (ends_with(name, "file") || ends_with(name, "script") || ends_with(name, "path"))
+        if (text_ends_with(name, "file") || text_ends_with(name, "script") || text_ends_with(name, "path"))
                 return false;
         return secret_is_sensitive_name(name) || strcasestr(name, "key") || strcasestr(name, "credential") ||
-               ends_with(name, "_kg") || ends_with(name, "-kg");
+               text_ends_with(name, "_kg") || text_ends_with(name, "-kg");
 }
 
 static void add_agent_option(struct pcm_importer *p, struct import_item *f, const struct stonith_device *d,
@@ -356,7 +352,7 @@ static void convert_device_parameter(struct pcm_importer *p, struct import_item 
                         strstr(name, "delay")
                                 ? "haven automatically delays fencing so that two nodes do not fence each "
                                   "other at once; to change the delay, set 'delay' in the 'fence' section"
-                        : action || ends_with(name, "_action")
+                        : action || text_ends_with(name, "_action")
                                 ? "the fencing action cannot be overridden; haven always calls the agent with "
                                   "the actions 'off' and 'status', followed by 'on' for a reboot"
                                 : "haven has no equivalent");

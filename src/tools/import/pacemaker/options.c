@@ -2,6 +2,7 @@
  * ignored because it has no meaning for haven, or reported. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/text.h"
 #include "config/output/secret.h"
 
 #include <math.h>
@@ -121,29 +122,19 @@ void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resourc
                 import_set_value(p->im, u->item, "forgive", "%s", forgive);
 }
 
-static bool is_in_word_list(const char *name, const char *list)
-{
-        size_t n = strlen(name);
-
-        for (const char *word = list; *word; word += strcspn(word, " "), word += *word == ' ')
-                if (strncmp(word, name, n) == 0 && (word[n] == ' ' || !word[n]))
-                        return true;
-        return false;
-}
-
 /* Returns the explanation for the import report of why a Pacemaker cluster property is not imported. Returns
  * NULL if the property is converted or has no effect. The other *_remark_text() functions do the same for
  * other kinds of options. */
 
 static const char *property_remark_text(const struct pcm_importer *p, const char *name, const char *value)
 {
-        if (is_in_word_list(
-                    name,
+        if (text_has_word(
                     "stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout fencing-timeout "
                     "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster placement-strategy have-watchdog default-resource-stickiness "
                     "dc-version cluster-infrastructure cluster-name last-lrm-refresh expected-quorum-votes start-failure-is-fatal "
                     "cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
-                    "cluster-delay batch-limit dc-deadtime stop-all-resources maintenance-mode is-managed-default"))
+                    "cluster-delay batch-limit dc-deadtime stop-all-resources maintenance-mode is-managed-default",
+                    name))
                 return NULL;
         if (strcmp(name, "no-quorum-policy") == 0)
                 return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
@@ -156,7 +147,7 @@ static const char *property_remark_text(const struct pcm_importer *p, const char
                                  "node, add a 'check' section to its node section";
         if (strcmp(name, "default-action-timeout") == 0)
                 return "set 'start-timeout' and 'stop-timeout' in each resource instead";
-        if (is_in_word_list(name, "migration-threshold failure-timeout"))
+        if (text_has_word("migration-threshold failure-timeout", name))
                 return "haven has no cluster-wide setting for this; in each group, set 'restart' "
                        "(local restarts before a failover) and 'forgive' (time until a failure is "
                        "cleared) instead";
@@ -169,7 +160,7 @@ static const char *clone_option_remark_text(const struct pcm_importer *p, const 
         const struct import_item *nodes = u && u->item ? import_find_item(u->item, "nodes") : NULL;
         int count = 0;
 
-        if (is_in_word_list(name, "master-max promoted-max master-node-max promoted-node-max"))
+        if (text_has_word("master-max promoted-max master-node-max promoted-node-max", name))
                 return atoi(value) == 1 ? NULL
                                         : "haven promotes exactly one instance of a promotable resource";
         if (strcmp(name, "clone-node-max") == 0)
@@ -200,15 +191,15 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
         bool device = element_is_stonith(resource) ||
                       (u && !u->item && u->member && element_is_stonith(u->member->element));
 
-        if (is_in_word_list(
-                    name,
-                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate critical"))
+        if (text_has_word(
+                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate critical",
+                    name))
                 return NULL;
-        if (device && is_in_word_list(name, "target-role provides clone-max"))
+        if (device && text_has_word("target-role provides clone-max", name))
                 return NULL;
-        if (is_in_word_list(
-                    name,
-                    "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique"))
+        if (text_has_word(
+                    "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique",
+                    name))
                 return clone_option_remark_text(p, u, name, value);
         if (strcmp(name, "target-role") == 0)
                 return pcm_role_is_unpromoted(value)
@@ -266,7 +257,7 @@ static void report_nvpair_if_not_imported(struct pcm_importer *p, const struct d
                         "this default depends on a Pacemaker rule, which the importer does not evaluate; if you need "
                         "the value, set its equivalent in the new configuration by hand";
         } else if (element_has_name(owner, "op_defaults")) {
-                advice = is_in_word_list(name, "timeout on-fail record-pending")
+                advice = text_has_word("timeout on-fail record-pending", name)
                                  ? NULL
                                  : "haven has no equivalent of this operation default";
         } else if (element_has_name(owner, "cluster_property_set")) {
