@@ -1,5 +1,5 @@
 child_lib = static_library(
-  'child', 'account.c', 'child.c', 'contained.c', 'pre_exec.c', 'spawn.c', 'supervised.c', 'worker.c',
+  'child', 'account.c', 'child.c', 'pre_exec.c', 'spawn.c', 'supervised.c', 'worker.c',
   dependencies: [base, uv], include_directories: inc, c_args: release)
 child = declare_dependency(link_with: child_lib, dependencies: [base, uv], include_directories: inc)
 

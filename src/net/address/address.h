@@ -1,5 +1,5 @@
 /* The internal state of a virtual IP and of struct vip_manager, shared by the files of this module
- * (address.c, announce.c, verify.c, duplicate_probe.c and others). The public interface is vip.h.
+ * (address.c, announce.c, verify.c, acquire.c and others). The public interface is vip.h.
  *
  * Each address has one timer. Each task stores its next deadline in `due`, and the timer is set to the
  * earliest of them. Once the address is held and verified, normally no deadline is set, so the address needs
@@ -474,7 +474,7 @@ void vip_end_all_keeping(struct vip_manager *t);
 /* Defined in source_address.c. Returns the node's own address on the interface of `a`, or the unspecified address. */
 struct ip vip_host_address_on_interface(const struct address *a);
 
-/* Defined in duplicate_probe.c. */
+/* Defined in acquire.c. */
 void vip_probe_start(struct address *a, instant now);
 /* Begins a duplicate address probe ahead of address_acquire(). The first request is sent later, from the
  * timer, so that starting many probes at once does not block the event loop. */

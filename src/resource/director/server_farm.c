@@ -2,12 +2,90 @@
  * calls this module; see server_farm.h. */
 #include "resource/director/server_farm.h"
 
-#include "resource/director/server_index.h"
+#include "resource/director/plan.h"
 
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* --- Index by address --- */
+
+/* An index that finds a real server's entries in a plan by its address. One server can belong to many
+ * services. Used by server_farm.c to drain servers. */
+
+struct server_index_entry {
+        size_t service, server;
+        const struct real_server *real; /* points into the plan, which must outlive the index */
+};
+
+struct server_index {
+        size_t count;
+        struct server_index_entry *entry; /* sorted by address and port */
+};
+
+static int compare_by_endpoint(const void *one, const void *two)
+{
+        const struct server_index_entry *a = one, *b = two;
+
+        int by = lb_server_compare(a->real, b->real);
+
+        return by || a->service == b->service ? by : a->service < b->service ? -1 : 1;
+}
+
+/* Builds the index; {0} is the empty index. Returns 0 or -ENOMEM. */
+static int server_index_build(const struct director_plan *plan, struct server_index *ret_places)
+{
+        size_t count = 0, n = 0;
+
+        for (size_t i = 0; i < plan->service_count; i++)
+                count += plan->service[i].server_count;
+        struct server_index_entry *place = calloc(count + 1, sizeof(*place));
+        if (!place)
+                return -ENOMEM;
+        for (size_t i = 0; i < plan->service_count; i++)
+                for (size_t j = 0; j < plan->service[i].server_count; j++)
+                        place[n++] = (struct server_index_entry){i, j, &plan->service[i].server[j].real};
+        qsort(place, n, sizeof(*place), compare_by_endpoint);
+        *ret_places = (struct server_index){n, place};
+        return 0;
+}
+
+static void server_index_free(struct server_index *p)
+{
+        free(p->entry);
+        *p = (struct server_index){0};
+}
+
+/* Returns the number of entries that sort before `r`. */
+static size_t find_lower_bound(const struct server_index *p, const struct real_server *r)
+{
+        size_t low = 0, high = p->count;
+
+        while (low < high) {
+                size_t middle = low + (high - low) / 2;
+                if (lb_server_compare(p->entry[middle].real, r) < 0)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low;
+}
+
+/* Returns the first of `*ret_count` consecutive entries for the server. Port 0 matches every port. */
+static const struct server_index_entry *server_index_find(const struct server_index *p, const struct ip *ip,
+                                                          uint16_t port, size_t *ret_count)
+{
+        size_t first = find_lower_bound(p, &(struct real_server){.ip = *ip, .port = port}), n = 0;
+
+        while (first + n < p->count && ip_equal(&p->entry[first + n].real->ip, ip) &&
+               (port == 0 || p->entry[first + n].real->port == port))
+                n++;
+        *ret_count = n;
+        return p->entry + first;
+}
+
+/* --- The farm --- */
 
 /* Minimum interval between weight increases during slow start. Each increase is a change to the kernel's
  * table. */

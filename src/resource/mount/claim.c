@@ -1,10 +1,22 @@
 /* Builds and compares the keys that haven-mount uses for SCSI reservations and disk heartbeats. */
 #include "resource/mount/claim.h"
 
+#include "base/child/process.h"
+#include "base/path.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
+#include "resource/mount/disk_heartbeat.h"
+#include "resource/mount/reservation.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #define NODE_SHIFT        44
 #define CLUSTER_SHIFT     48
@@ -46,4 +58,120 @@ void claim_node_name(uint64_t key, const char *nodes, char *name, size_t size)
         text_format(name, size, "%.*s", (int)strcspn(at, " "), at);
         if (!name[0])
                 text_copy(name, size, "another node");
+}
+
+/* --- Renewal --- */
+
+/* The claim renewer is a background process of haven-mount that maintains the SCSI reservation or the disk
+ * heartbeat while the file system is mounted. This file also selects between those two mechanisms. */
+
+#define RESERVATION_CHECK_US  500000 /* Microseconds between checks of a reservation. */
+#define HEARTBEAT_INTERVAL_US 250000 /* Microseconds between two writes of the disk heartbeat. */
+#define LOCK_TRIES            5
+/* Tenths of a second to wait for the process that renews the disk claim to exit. If it takes longer, it is
+ * blocked on a hung disk. */
+#define EXIT_POLLS_MAX 20
+
+void claim_acquire(const struct mount_params *w)
+{
+        if (w->lease[0])
+                disk_heartbeat_acquire(w);
+        else
+                reservation_acquire(w);
+}
+
+enum reservation_state claim_renew(const struct mount_params *w, struct claim_renewal_state *held,
+                                   char who[static RESERVATION_OWNER_NAME_SIZE])
+{
+        return w->lease[0] ? disk_heartbeat_renew(w, &held->heartbeat_fd, who)
+                           : reservation_maintain(w, &held->path_count, who);
+}
+
+void claim_release(const struct mount_params *w)
+{
+        if (w->lease[0])
+                disk_heartbeat_release(w);
+        else
+                reservation_release(w);
+}
+
+/* Opens the PID file of the background process that renews the SCSI reservation or disk heartbeat. That
+ * process holds a lock on the file while it runs. */
+static int open_pid_file(const struct mount_params *w)
+{
+        return open(PATH_FORMAT("%s.keeper", w->state_path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+}
+
+static int run_renewal_loop(const void *user)
+{
+        const struct mount_params *w = user;
+        char pid[16], who[RESERVATION_OWNER_NAME_SIZE];
+        struct claim_renewal_state held = {0};
+
+        setsid();
+        (void)!chdir("/");
+        /* Close all inherited descriptors. One of them holds the parent's lock on the resource's state file,
+         * which this long-running process must not keep. */
+        close_range(3, ~0U, 0);
+        int null = open("/dev/null", O_RDWR);
+        for (int fd = 0; fd < 3; fd++)
+                dup2(null, fd);
+        int lock = open_pid_file(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
+        for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
+                if (i == LOCK_TRIES)
+                        /* Another renewal process is running. A single failure would not prove that, because
+                         * is_pid_file_unlocked() also takes the lock for a moment. */
+                        return 1;
+                usleep(RESERVATION_CHECK_US / LOCK_TRIES);
+        }
+        if (lock == -1 || ftruncate(lock, 0) == -1 || pwrite(lock, pid, (size_t)n, 0) != n)
+                return 1;
+        while (claim_renew(w, &held, who) != RESERVATION_LOST)
+                usleep(w->lease[0] ? HEARTBEAT_INTERVAL_US : RESERVATION_CHECK_US);
+        return 0;
+}
+
+void claim_renewer_start(const struct mount_params *w)
+{
+        fflush(NULL);
+        pid_t pid = child_fork(run_renewal_loop, w);
+        if (pid < 0)
+                agent_fail(
+                        AGENT_FAILED,
+                        "cannot start the process that maintains the SCSI reservation or disk heartbeat of %s: %s",
+                        w->device, strerror(-pid));
+}
+
+static bool is_pid_file_unlocked(int lock)
+{
+        if (lock == -1 || flock(lock, LOCK_EX | LOCK_NB) == -1)
+                return false;
+        flock(lock, LOCK_UN);
+        return true;
+}
+
+bool claim_renewer_is_running(const struct mount_params *w)
+{
+        int lock = open_pid_file(w);
+
+        if (lock == -1)
+                agent_fail(AGENT_FAILED, "cannot open %s.keeper: %s", w->state_path, strerror(errno));
+        bool runs = !is_pid_file_unlocked(lock);
+        close(lock);
+        return runs;
+}
+
+void claim_renewer_stop(const struct mount_params *w)
+{
+        char text[16];
+        int lock = open_pid_file(w);
+
+        for (int i = 0; i < EXIT_POLLS_MAX && !is_pid_file_unlocked(lock); i++) {
+                ssize_t n = pread(lock, text, sizeof(text) - 1, 0);
+                text[n > 0 ? n : 0] = '\0';
+                if (atoi(text) > 1)
+                        kill(atoi(text), SIGTERM);
+                usleep(100000);
+        }
+        close(lock);
 }

@@ -5,7 +5,6 @@
 #include "resource/mount/extfs.h"
 #include "resource/mount/mount.h"
 #include "resource/mount/scsi.h"
-#include "resource/mount/scsi_paths.h"
 
 #include <ctype.h>
 #include <errno.h>

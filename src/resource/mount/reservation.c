@@ -6,7 +6,6 @@
 #include "resource/agent/agent.h"
 #include "resource/mount/claim.h"
 #include "resource/mount/scsi.h"
-#include "resource/mount/scsi_paths.h"
 
 #include <errno.h>
 #include <inttypes.h>

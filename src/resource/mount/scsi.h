@@ -5,8 +5,10 @@
  * and it always requests persistence across power loss (APTPL), which some disks refuse. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define SCSI_KEYS_MAX 128
 
@@ -43,3 +45,21 @@ enum scsi_service_action {
 int scsi_read_keys(int fd, struct scsi_keys *ret_keys);
 int scsi_read_reservation(int fd, struct scsi_reservation *ret_holder);
 int scsi_change_reservation(int fd, enum scsi_service_action change, uint64_t key, uint64_t other);
+
+/* Finds the SCSI devices ("paths") that lead to a disk. They may lie below a multipath device, a partition or
+ * a volume. haven-mount needs them for reservations. */
+
+#define SCSI_PATHS_MAX 32
+
+struct scsi_paths {
+        size_t count;
+        int fd[SCSI_PATHS_MAX]; /* Opened read-only, for SG_IO. */
+        char name[SCSI_PATHS_MAX][32];
+};
+
+#define SCSI_PATHS_ERROR_SIZE 200
+/* Opens all paths that can be opened. Returns 0, or a negative errno with an explanation in `why`. Fails if
+ * there is no usable path, if the device spans several disks, or if the disk has other partitions, which a
+ * reservation would also block. */
+int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE]);
+void scsi_paths_close(struct scsi_paths *p);

@@ -2,7 +2,7 @@
 if sqlite.found() and zstd.found() and xxhash.found()
   admin_dependencies = [agent, base, cluster, config, director, heartbeat, jansson, libcrypto, monitor, state, sodium, view, zstd]
   admin_lib = static_library(
-    'admin', 'admin.c', 'change/added_groups.c', 'change/apply.c', 'change/edit.c', 'change/effects.c', 'change/lost_update.c',
+    'admin', 'admin.c', 'change/added_groups.c', 'change/apply.c', 'change/edit.c', 'change/effects.c',
     'change/named_files.c', 'change/start_prediction.c', 'change/verification.c', 'channel.c', 'config_files.c', 'history.c', 'install.c',
     'mask_secrets.c', 'remove_node.c', 'rotate_key.c', 'server.c', 'session.c', 'snapshot.c', 'support_report.c', 'sync.c',
     'version_store.c', '../../resource/engine/prerequisites_probe.c', '../cli/check/obstacles.c', '../cli/failure_simulation.c',

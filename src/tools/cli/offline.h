@@ -49,12 +49,6 @@ void cli_check_services(const struct config *c, int self);
 /* Warns on stderr about missing prerequisites of databases, and about systemd units that would start a
  * database server independently of haven. Defined in check/databases.c. */
 void cli_check_databases(const struct config *c);
-/* Prints on stderr which settings of the group's existing database server haven would override, and which are
- * incompatible with haven. Defined in check/database_settings.c. */
-void cli_check_database_settings(const struct config *c, const struct config_group *g, int self);
-/* Warns on stderr if the PostgreSQL server of `r` is running and has UNLOGGED tables, which are not
- * replicated. Defined in check/postgresql.c. */
-void cli_check_unlogged_tables(const struct config_resource *r);
 
 /* Warns on stderr about content of a mirrored directory that is not replicated like ordinary files. Defined
  * in check/mirror_contents.c. */
@@ -81,8 +75,7 @@ struct disk_latency_limits {
         span later_operation;
 };
 struct disk_latency_limits cli_disk_latency_limits(const struct config *c);
-/* Implement `haven disk clear` and `haven disk measure`. */
-enum cli_status command_disk_clear(const struct arguments *a, const char *path);
+/* Implements `haven disk measure`. */
 enum cli_status command_disk_measure(const struct arguments *a, const char *path);
 
 /* Determines this node's name as havend does: from the option -n, or else from the host name. `c` is NULL if

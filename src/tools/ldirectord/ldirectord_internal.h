@@ -3,10 +3,8 @@
  *
  * main.c      the command line, and the commands that control the running daemon
  * daemon.c       the daemon: the director, its configuration file, and signals
- * log.c       the log, in ldirectord's format
+ * log.c       the log and the monitor files, in ldirectord's format
  * mail_alerts.c      the mails that the configuration requests
- * mail_queue.c      mail delivery
- * monitor_file.c   the monitor files, which record check results
  * havend_query.c   detects whether a director in havend uses the same file */
 #pragma once
 
@@ -68,6 +66,10 @@ bool ldirectord_is_fallback_change(const struct lb_change *c, const struct direc
 const char *ldirectord_format_service(const struct lb_service_key *k,
                                       char text[static SERVICE_KEY_TEXT_SIZE]);
 
+/* Appends a line with the result of the server's check to the service's `monitorfile`. */
+void ldirectord_write_monitor_file(const struct ldirectord_service *v, const struct plan_server *planned,
+                                   const struct check_result *result);
+
 /* --- mail_alerts.c --- */
 
 enum ldirectord_state { LDIRECTORD_STARTING, LDIRECTORD_RUNNING, LDIRECTORD_STOPPING, LDIRECTORD_RELOADING };
@@ -87,25 +89,11 @@ void ldirectord_mail_initially_down(uv_loop_t *loop, const struct ldirectord_fil
  * called periodically. */
 void ldirectord_mail_reminders(uv_loop_t *loop, const struct ldirectord_file *f, enum ldirectord_state state);
 
-/* --- mail_queue.c --- */
-
 #define SENDMAIL_PATH "/usr/sbin/sendmail"
 
-/* Queues a mail. If `by_server` is set, `text` is JSON for haven-alert, which delivers over SMTP. Otherwise
- * `text` is a message for sendmail. Each mail is sent after the previous one has been delivered or has
- * failed. The event loop stays alive until the queue is empty. */
-void ldirectord_mail_enqueue(uv_loop_t *loop, bool by_server, const char *text);
-/* Returns whether a mail is being delivered. */
-bool ldirectord_mail_is_sending(void);
 /* Tells the queue that the daemon is exiting. From then on, one failed delivery discards the remaining
  * mails. */
 void ldirectord_mail_shutdown(void);
-
-/* --- monitor_file.c --- */
-
-/* Appends a line with the result of the server's check to the service's `monitorfile`. */
-void ldirectord_write_monitor_file(const struct ldirectord_service *v, const struct plan_server *planned,
-                                   const struct check_result *result);
 
 /* --- havend_query.c --- */
 

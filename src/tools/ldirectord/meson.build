@@ -1,6 +1,6 @@
 # The replacement for ldirectord: a director without a cluster.
 commands += {'haven-ldirectord': {
-  'sources': files('daemon.c', 'havend_query.c', 'log.c', 'mail_alerts.c', 'mail_queue.c', 'main.c', 'monitor_file.c'),
+  'sources': files('daemon.c', 'havend_query.c', 'log.c', 'mail_alerts.c', 'main.c'),
   'c_args': release,
   'dependencies': [state, base, child_blocking, director, monitor, jansson, uv],
 }}

@@ -4,7 +4,7 @@
  * slow browser gets the newest status and misses those in between. */
 #pragma once
 
-#include "tools/web/auth/authentication.h"
+#include "tools/web/auth/session.h"
 
 #include <microhttpd.h>
 

@@ -1,5 +1,5 @@
 /* The list of the dashboard's files, as PAGE_FILE(symbol name, URL path, file in page/, content type).
- * page_files.S includes the list to embed the files, and dashboard.c includes it to build its table. */
+ * page_files.S includes the list to embed the files, and routes.c includes it to build its table. */
 PAGE_FILE(index, "/", "index.html", "text/html; charset=utf-8")
 PAGE_FILE(style, "/page/page.css", "page.css", "text/css; charset=utf-8")
 PAGE_FILE(well, "/page/well.svg", "well.svg", "image/svg+xml")

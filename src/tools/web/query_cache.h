@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/instant.h"
-#include "tools/web/auth/authentication.h"
+#include "tools/web/auth/session.h"
 
 #include <jansson.h>
 #include <microhttpd.h>

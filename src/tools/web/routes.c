@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "tools/web/auth/session.h"
 #include "tools/web/control.h"
-#include "tools/web/dashboard.h"
 #include "tools/web/health.h"
 #include "tools/web/metrics.h"
 #include "tools/web/reply.h"
@@ -13,6 +12,36 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* --- The dashboard's files --- */
+
+/* The table of the dashboard's files in haven-web. page_files.inc lists the files, and page_files.S embeds
+ * their contents. */
+
+struct dashboard_file {
+        const char *url_path, *content_type;
+        const char *text, *end;
+};
+
+#define PAGE_FILE(name, address, file, type) extern const char page_##name[], page_##name##_end[];
+#include "tools/web/page_files.inc"
+#undef PAGE_FILE
+
+static const struct dashboard_file embedded_files[] = {
+#define PAGE_FILE(name, address, file, type) {address, type, page_##name, page_##name##_end},
+#include "tools/web/page_files.inc"
+};
+
+/* Returns the file for a URL path, or NULL if there is none. */
+static const struct dashboard_file *dashboard_find_file(const char *address)
+{
+        for (size_t i = 0; i < ARRAY_SIZE(embedded_files); i++)
+                if (strcmp(embedded_files[i].url_path, address) == 0)
+                        return &embedded_files[i];
+        return NULL;
+}
+
+/* --- Routes --- */
 
 #define CACHE_MAX_AGE  span_ms(500)
 #define QUERY_TIMEOUT  span_s(1)

@@ -4,7 +4,7 @@
 
 #include "base/handle.h"
 #include "base/poll.h"
-#include "net/address/neighbor/socket_filter.h"
+#include "net/address/neighbor/socket.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 
 #include "base/instant.h"
 #include "net/address/mac.h"
-#include "net/address/neighbor/socket_filter.h"
+#include "net/address/neighbor/socket.h"
 
 #define QUERY_REPLY_MACS_MAX 4
 

@@ -126,11 +126,6 @@ static int parse_netmask(struct ldirectord_parser *r, const char *value)
         return 0;
 }
 
-static struct ldirectord_server *append_server(struct ldirectord_service *s)
-{
-        return ARRAY_APPEND(s->server, s->server_count);
-}
-
 /* Maximum number of servers per service. A larger address range is probably a typing error. */
 #define RANGE_EXPANDED_SERVERS_MAX 4096
 
@@ -140,7 +135,8 @@ static int parse_real_server(struct ldirectord_parser *r, const struct ldirector
         char why[LDIRECTORD_ERROR_SIZE] = "";
         struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
         int error = ldirectord_validate_family(r, w);
-        struct ldirectord_server *s = error ? NULL : append_server(r->service);
+        struct ldirectord_server *s =
+                error ? NULL : ARRAY_APPEND(r->service->server, r->service->server_count);
 
         if (!s)
                 return error ? error : -ENOMEM;
@@ -158,7 +154,7 @@ static int parse_real_server(struct ldirectord_parser *r, const struct ldirector
                 struct ldirectord_server next = *s;
                 for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
                         ;
-                s = append_server(r->service);
+                s = ARRAY_APPEND(r->service->server, r->service->server_count);
                 if (!s)
                         return -ENOMEM;
                 *s = next;

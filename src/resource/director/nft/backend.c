@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/events.h"
-#include "resource/director/nft/object_names.h"
 #include "resource/director/nft/protocol.h"
 #include "resource/director/nft/ruleset.h"
 

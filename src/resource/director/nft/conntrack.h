@@ -1,8 +1,8 @@
 /* Counts or deletes the kernel's conntrack entries for a director's real servers. Servers are identified by
- * the names from object_names.h. Runs in haven-nft. */
+ * the names from ruleset.h. Runs in haven-nft. */
 #pragma once
 
-#include "resource/director/nft/object_names.h"
+#include "resource/director/nft/ruleset.h"
 
 struct nft_server_connections {
         char name[NFT_OBJECT_NAME_SIZE];

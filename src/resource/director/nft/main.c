@@ -8,7 +8,7 @@
  *            `look`. The first input line has "nothing", "whole" or "changes", and 1 or 0 for whether
  *            to masquerade. The desired table follows, and for "changes" the current one (protocol.h).
  *   look     Prints "digest HEX GENERATION" (digest.h), or "none" if the table does not exist.
- *   counts   Prints "NAME CONNECTIONS ACTIVE INACTIVE" for each server (object_names.h).
+ *   counts   Prints "NAME CONNECTIONS ACTIVE INACTIVE" for each server (ruleset.h).
  *
  * On failure, the program prints one line to standard output and exits with status 1. */
 #include "base/array.h"

@@ -5,12 +5,49 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/validate/validate.h"
-#include "resource/director/nft/object_names.h"
 #include "resource/director/nft/slots.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* --- Object names --- */
+
+/* Formats the nftables object names of services and servers. */
+
+static const char *format_ip_for_name(const struct ip *ip, char text[static IP_TEXT_SIZE])
+{
+        ip_format(ip, text);
+        for (char *c = text; *c; c++)
+                if (*c == ':')
+                        *c = '-';
+        return text;
+}
+
+/* Formats a service name, such as "tcp/10.0.0.111/80" or "tcp/fd00--111/80". Colons are replaced because
+ * nftables names cannot contain them. */
+static const char *nft_service_name(const struct lb_service_key *key, char name[static NFT_OBJECT_NAME_SIZE])
+{
+        char ip[IP_TEXT_SIZE];
+
+        snprintf(name, NFT_OBJECT_NAME_SIZE, "%s/%s/%u", lb_protocol_name(key->protocol),
+                 format_ip_for_name(&key->ip, ip), key->port);
+        return name;
+}
+
+const char *nft_server_name(const struct lb_service_key *key, const struct ip *ip, uint16_t port,
+                            char name[static NFT_OBJECT_NAME_SIZE])
+{
+        char text[IP_TEXT_SIZE];
+
+        nft_service_name(key, name);
+        size_t n = strlen(name);
+        snprintf(name + n, NFT_OBJECT_NAME_SIZE - n, "/%s/%u", format_ip_for_name(ip, text), port);
+        return name;
+}
+
+/* --- The ruleset --- */
 
 /* Seed of the hash that selects a client's server. The value is arbitrary, but must be the same on every
  * director. Otherwise a client would hash to a different server after a failover. */

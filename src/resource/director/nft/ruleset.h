@@ -29,6 +29,15 @@ void nft_emit_replace_table(const struct nft_ruleset_options *style, const struc
 void nft_emit_delete_table(const struct nft_ruleset_options *style, FILE *to);
 /* Writes a transaction that turns `actual` into `wanted`; both must be sorted. Returns whether anything
  * differs. Lines of the form "forget NAME" are not nftables commands: they tell haven-nft to delete the
- * connections of that server (object_names.h). */
+ * connections of that server. */
 bool nft_emit_changes(const struct nft_ruleset_options *style, const struct lb_table *wanted,
                       const struct lb_table *actual, FILE *to);
+
+/* The names of services and servers in the nftables table. A server's chain, counter and set all have the
+ * same name. Used both to generate the rules and to match counters and connections to servers. */
+
+#define NFT_OBJECT_NAME_SIZE 128
+
+/* Formats a server name, such as "tcp/10.0.0.111/80/10.0.0.11/8080". */
+const char *nft_server_name(const struct lb_service_key *key, const struct ip *ip, uint16_t port,
+                            char name[static NFT_OBJECT_NAME_SIZE]);

@@ -314,7 +314,7 @@ void group_refresh_stray_note(struct resource_group *g)
         bool probe = note && !g->stray_note_published && !mount;
 
         /* A note about a manually mounted file system is treated differently, because a probe would unmount
-         * the file system. Leave that note in place until resource/types/filesystem/mount_monitor.c has had
+         * the file system. Leave that note in place until resource/types/filesystem/filesystem.c has had
          * time to detect the mount again. Setting `stray_note_published` makes group_publish_stray_note()
          * replace or delete the old note. */
         if (note && (!mount || is_stray_note_outdated_for(g, s->self, STRAY_MOUNT_DETECTION_TIME)))

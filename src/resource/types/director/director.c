@@ -5,21 +5,242 @@
  * Each file is monitored separately. An invalid file does not stop a running director: the last valid
  * configuration stays in effect, even after a restart of haven-core. A director that has never had a valid
  * configuration does not start, and reports why. Once the event loop runs, the files are read only in worker
- * threads (resource/types/director/file_poller.h and struct prebuilt_plan). */
+ * threads (struct director_file_poller and struct prebuilt_plan). */
 #include "resource/director/director.h"
 
+#include "base/child/worker.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/problem/problem.h"
 #include "base/problem/types.h"
 #include "base/text.h"
+#include "resource/director/plan.h"
 #include "resource/engine/resource_ops.h"
-#include "resource/types/director/file_cache.h"
-#include "resource/types/director/file_poller.h"
+#include "state/paths.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+#include <uv.h>
+
+/* --- Cached files --- */
+
+/* Saves the last valid version of a director's ldirectord files in the run directory. A restarted haven-core
+ * uses this version until it has read valid files. */
+
+/* Returns the path at which a copy of an ldirectord file is saved, or NULL if the path is too long. The first
+ * line of a saved file is a comment with the path of the original. */
+static const char *cached_file_path(const struct resource *r, size_t number, char path[static PATH_SIZE])
+{
+        int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->context->setup.run_dir, r->group,
+                         r->config.name, number);
+
+        return n < PATH_SIZE ? path : NULL;
+}
+
+static int write_cached_file(const struct plan_file *f, const char *to)
+{
+        char *whole;
+        int n = asprintf(&whole, "# %s\n%s", f->path, f->text);
+
+        if (n < 0)
+                return -ENOMEM;
+        int error = file_replace(to, whole, (size_t)n, 0600);
+        free(whole);
+        return error;
+}
+
+/* Saves the contents of the plan's ldirectord files in the run directory, and then frees those contents in
+ * the plan. A file is not saved if the total size would exceed PLAN_KEPT_FILE_TEXT_MAX. */
+static void director_file_cache_save(const struct resource *r, struct director_plan *p)
+{
+        size_t left = PLAN_KEPT_FILE_TEXT_MAX;
+        char path[PATH_SIZE];
+
+        for (size_t i = 0; i < p->file_count; i++) {
+                struct plan_file *f = &p->file[i];
+                size_t size = f->text ? strlen(f->text) : SIZE_MAX;
+                if (cached_file_path(r, i, path) && (size > left || write_cached_file(f, path) < 0))
+                        unlink(path);
+                left -= size > left ? 0 : size;
+                free(f->text);
+                f->text = NULL;
+        }
+}
+
+static bool is_cached_copy_of(const char *path, const char *of_path)
+{
+        char line[PATH_SIZE + 4];
+
+        (void)file_read_line(path, line, sizeof(line));
+        return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
+}
+
+/* Builds the director's services and real servers from the last valid ldirectord files, which are saved in
+ * the run directory. The result replaces `plan`, whose own files are invalid or not read yet. Returns false
+ * if there are no usable saved files.
+ *
+ * Parses the saved copies of the ldirectord files. The resulting plan then gets the paths of the original
+ * files, so that the originals and not the copies are monitored for changes. */
+static bool director_file_cache_load(const struct resource *r, const struct config_director *config,
+                                     struct director_plan *plan)
+{
+        struct config_director before = *config;
+        char path[PATH_SIZE], why[PLAN_ERROR_SIZE];
+        struct director_plan kept = {0};
+        size_t count = plan->file_count, n = 0;
+        bool good = count > 0;
+
+        before.prepared_plan = NULL;
+        before.ldirectord = calloc(count + 1, sizeof(*before.ldirectord));
+        for (; before.ldirectord && good && n < count; n += good) {
+                good = cached_file_path(r, n, path) && is_cached_copy_of(path, plan->file[n].path);
+                before.ldirectord[n] = good ? strdup(path) : NULL;
+                good = before.ldirectord[n] != NULL;
+        }
+        good = before.ldirectord && good && plan_use_prebuilt_or_build(&before, &kept, why) == 0 &&
+               kept.file_count == count;
+        for (size_t i = 0; i < n; i++)
+                free(before.ldirectord[i]);
+        free(before.ldirectord);
+        if (!good) {
+                plan_free(&kept);
+                return false;
+        }
+        for (size_t i = 0; i < count; i++) {
+                struct plan_file was = kept.file[i];
+                kept.file[i] = plan->file[i];
+                kept.file[i].autoreload = was.autoreload;
+                plan->file[i] = was;
+        }
+        plan_free(plan);
+        *plan = kept;
+        return true;
+}
+
+/* --- Polling for changed files --- */
+
+/* Checks a director's ldirectord files for changes, and reads them if one has changed. The work runs in a
+ * worker thread, so that a hung disk cannot delay heartbeats. */
+
+struct file_poll_result {
+        /* The files that were passed to director_file_poller_start(), each marked as changed or unchanged.
+         * Only the file list of this plan is used. */
+        struct director_plan files;
+        /* True if the files were read, because one had changed or because the caller asked for it. The fields
+         * below are valid only in that case. */
+        bool was_read;
+        /* The services and real servers that plan_load_ldirectord_files() read from all files. */
+        struct director_plan plan;
+        int error;                        /* The return value of plan_load_ldirectord_files(). */
+        char error_text[PLAN_ERROR_SIZE]; /* The error message of plan_load_ldirectord_files(). */
+};
+
+struct director_file_poller {
+        struct worker_thread *worker;
+        void (*on_result)(void *user, struct file_poll_result *l);
+        void *user;
+        struct file_poll_result result; /* Belongs to the worker thread while it is busy. */
+};
+
+static void read_all_files(struct file_poll_result *l)
+{
+        char **path = calloc(l->files.file_count + 1, sizeof(*path));
+
+        for (size_t i = 0; path && i < l->files.file_count; i++)
+                path[i] = l->files.file[i].path;
+        l->was_read = path != NULL;
+        if (path)
+                l->error = plan_load_ldirectord_files(&l->plan, path, l->error_text);
+        free(path);
+}
+
+static void poll_files(void *user)
+{
+        struct file_poll_result *l = &((struct director_file_poller *)user)->result;
+        bool read = l->was_read;
+
+        for (size_t i = 0; i < l->files.file_count; i++)
+                read |= plan_file_has_changed(&l->files.file[i]);
+        if (read)
+                read_all_files(l);
+}
+
+static void free_poll_result(struct file_poll_result *l)
+{
+        plan_free(&l->files);
+        plan_free(&l->plan);
+}
+
+static void on_worker_done(void *user)
+{
+        struct director_file_poller *poller = user;
+        struct file_poll_result l = poller->result;
+
+        poller->result = (struct file_poll_result){0};
+        poller->on_result(poller->user, &l);
+        free_poll_result(&l);
+}
+
+static void free_poller(void *user)
+{
+        struct director_file_poller *poller = user;
+
+        free_poll_result(&poller->result);
+        free(poller);
+}
+
+/* Starts the worker thread. After each check of the files, `on_looked` is called in the event loop, and may
+ * take ownership of the result's `plan`. Returns 0 or a negative errno. */
+static int director_file_poller_new(uv_loop_t *loop,
+                                    void (*on_looked)(void *user, struct file_poll_result *l), void *user,
+                                    struct director_file_poller **ret_poller)
+{
+        struct director_file_poller *poller = calloc(1, sizeof(*poller));
+
+        if (!poller)
+                return -ENOMEM;
+        poller->on_result = on_looked;
+        poller->user = user;
+        int error = worker_new(&(struct worker_setup){.loop = loop,
+                                                      .policy = SCHED_OTHER,
+                                                      .work = poll_files,
+                                                      .on_done = on_worker_done,
+                                                      .user = poller},
+                               &poller->worker);
+        if (error) {
+                free(poller);
+                return error;
+        }
+        *ret_poller = poller;
+        return 0;
+}
+
+/* Frees the worker without waiting for a check in progress. */
+static void director_file_poller_free(struct director_file_poller *poller)
+{
+        if (poller)
+                worker_abandon(poller->worker, free_poller);
+}
+
+/* Starts checking the ldirectord files for changes, unless a check is already in progress. With `read`, the
+ * files are read even if none has changed. */
+static void director_file_poller_start(struct director_file_poller *poller, const struct plan_file *file,
+                                       size_t count, bool read)
+{
+        if (worker_is_busy(poller->worker))
+                return;
+        poller->result.was_read = read;
+        if (plan_copy_files(&poller->result.files, file, count) == 0)
+                worker_request_run(poller->worker);
+        else
+                free_poll_result(&poller->result);
+}
+
+/* --- The driver --- */
 
 /* The interval at which the ldirectord configuration files are checked for changes. */
 #define FILE_POLL_INTERVAL span_s(2)

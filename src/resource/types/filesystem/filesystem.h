@@ -4,6 +4,7 @@
 
 #include "resource/agent/agent.h"
 #include "resource/engine/exec/program.h"
+#include "resource/engine/resource_ops.h"
 
 /* Returns the environment for a call of haven-mount, or NULL if memory runs out. The caller frees it with
  * resource_strv_free(). */
@@ -21,3 +22,14 @@ bool filesystem_is_fsck_running(struct program_resource *p);
  * count of written sectors between calls. The caller uses this to extend the stop timeout for as long as an
  * unmount is still flushing cached data. */
 bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written);
+
+/* Detects when the device of a `filesystem` resource is mounted on a node that does not run its group. */
+
+struct mount_monitor;
+
+/* Starts to monitor the mount table for `r`. While `r` is stopped, reports RESOURCE_EV_STRAY and
+ * RESOURCE_EV_STRAY_GONE when its device is mounted and unmounted. Also reports RESOURCE_EV_INELIGIBLE while
+ * a mount below its mount point would make the start fail. Returns NULL if monitoring is not possible. */
+struct mount_monitor *mount_monitor_new(struct resource *r);
+/* Stops monitoring and frees `m`, which may be NULL. */
+void mount_monitor_free(struct mount_monitor *m);

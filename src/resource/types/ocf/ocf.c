@@ -17,14 +17,12 @@
 #include "resource/engine/exec/executable_check.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/types/filesystem/filesystem.h"
-#include "resource/types/filesystem/mount_monitor.h"
 #include "resource/types/gluster/gluster.h"
 #include "resource/types/nfs/nfs.h"
 #include "resource/types/ocf/crm_tools.h"
 #include "resource/types/ocf/final_stop.h"
 #include "resource/types/ocf/ocf_metadata.h"
 #include "resource/types/ocf/ocf_probe.h"
-#include "resource/types/ocf/ocf_reload.h"
 #include "resource/types/ocf/storage_health.h"
 
 #include <assert.h>

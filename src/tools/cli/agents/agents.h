@@ -27,7 +27,7 @@ span agents_recommended_timeout(const json_t *meta, const char *action, span oth
 int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SIZE]);
 
 /* Runs the action validate-all for each `ocf` resource that node `self` may run. If `self` is -1, the host
- * name selects the node. Returns false if an agent failed. Defined in validate_all.c. */
+ * name selects the node. Returns false if an agent failed. */
 bool agents_run_validate_all(const struct config *c, int self);
 
 /* Check all `ocf` sections, or a single one, against the metadata of their agents. Errors and warnings, such

@@ -2,16 +2,223 @@
  * prerequisites, and about systemd units that would start the database server independently of haven. */
 #include "tools/cli/offline.h"
 
+#include "base/child/environment.h"
+#include "base/child/run.h"
+#include "base/file.h"
 #include "base/text.h"
+#include "config/resource_type.h"
 #include "resource/database/mariadb/table_scan.h"
+#include "resource/database/settings.h"
+#include "state/paths.h"
 
 #include <errno.h>
 #include <glob.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
+
+/* --- Server settings --- */
+
+/* The part of `haven check` that reports which settings of an existing database server on this machine haven
+ * would change. The database helper program haven-data does the analysis. */
+
+#define HAVEN_DATA_TIMEOUT span_s(60)
+
+/* Builds the settings that are passed to haven-data. The state file and the secret are set to dummy values.
+ * haven-data does not use them for a check, but rejects settings that lack them. */
+static void build_haven_data_settings(struct data_settings *s, const struct config *c,
+                                      const struct config_group *g, int self)
+{
+        memset(s, 0, sizeof(*s));
+        data_settings_from_config(s, c, g, config_replicated_resource(g));
+        text_copy(s->group, sizeof(s->group), g->name);
+        text_copy(s->memory, sizeof(s->memory), "/nonexistent/memory");
+        text_copy(s->secret, sizeof(s->secret), "-");
+        s->self = (uint8_t)self;
+        for (size_t i = 0; i < g->node_count; i++) {
+                const struct config_node *n = &c->node[g->node[i]];
+
+                text_copy(s->node[g->node[i]].name, DATA_NAME_SIZE, n->name);
+                if (config_node_ip(n) != NULL)
+                        ip_format(config_node_ip(n), s->node[g->node[i]].address);
+        }
+}
+
+static int run_haven_data_check(const struct data_settings *s, const char *engine, struct child_run *run)
+{
+        static char text[DATA_MESSAGE_SIZE_MAX];
+        char path[PATH_SIZE];
+        char *argv[] = {path, (char *)engine, "check", NULL};
+        size_t n = data_settings_encode(s, text, sizeof(text));
+        int r = path_find_program("haven-data", path);
+
+        if (r != 0)
+                return r;
+        run->input = memfd_create("settings", MFD_CLOEXEC);
+        if (run->input == -1)
+                return -errno;
+        run->argv = argv;
+        r = pwrite(run->input, text, n, 0) == (ssize_t)n ? child_run(run) : -EIO;
+        run->argv = NULL;
+        close(run->input);
+        return r;
+}
+
+/* Prints on stderr which settings of the group's existing database server haven would override, and which are
+ * incompatible with haven. */
+static void cli_check_database_settings(const struct config *c, const struct config_group *g, int self)
+{
+        static struct data_settings settings;
+        static char output[65536];
+        const struct config_resource *r = config_replicated_resource(g);
+        const char *engine = config_resource_type_name(r->kind);
+        struct child_run run = {.env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL},
+                                .limit = HAVEN_DATA_TIMEOUT,
+                                .errors = true,
+                                .output = output,
+                                .size = sizeof(output)};
+
+        if (access(config_replicated_path(r), F_OK) == -1 && errno == ENOENT)
+                return;
+        if (geteuid() != 0) {
+                fprintf(stderr,
+                        "on this machine: %s %s: run haven check as root to check the server's configuration\n",
+                        engine, r->name);
+                return;
+        }
+        build_haven_data_settings(&settings, c, g, self);
+        int error = run_haven_data_check(&settings, engine, &run);
+        char *rest = error == 0 ? output : NULL, *line;
+        while ((line = strsep(&rest, "\n")) != NULL)
+                if (line[0] != '\0')
+                        fprintf(stderr, "on this machine: %s %s: %s\n", engine, r->name, text_sanitize(line));
+        if (error != 0 || run.status != 0)
+                fprintf(stderr, "on this machine: %s %s: cannot check the server's configuration: %s\n",
+                        engine, r->name,
+                        error != 0
+                                ? strerror(-error)
+                                : "the helper program haven-data failed or timed out; run 'haven check' again");
+}
+
+/* --- UNLOGGED tables --- */
+
+/* The part of `haven check` that lists the UNLOGGED tables of a PostgreSQL server on this machine, because a
+ * failover empties them. */
+
+#define QUERY_TIMEOUT span_s(10)
+#define OUTPUT_SIZE   65536
+
+struct psql_context {
+        const struct config_resource *resource;
+        char uid[32], gid[32];                         /* options for setpriv */
+        char host[PATH_MAX], port[32], path[PATH_MAX]; /* environment for psql */
+        char output[OUTPUT_SIZE];
+};
+
+/* Reads the port and the socket directory from the fourth and fifth lines of postmaster.pid. Returns false if
+ * no server is running. */
+static bool find_running_server(struct psql_context *s)
+{
+        const struct config_resource *r = s->resource;
+        const struct passwd *user = getpwnam(r->database.user);
+        char path[PATH_MAX], text[2048] = "", *line[5], *at = text;
+
+        text_format(path, sizeof(path), "%s/postmaster.pid", r->database.data);
+        if (user == NULL || file_read(path, text, sizeof(text) - 1) <= 0)
+                return false;
+        for (size_t i = 0; i < ARRAY_SIZE(line); i++)
+                line[i] = strsep(&at, "\n");
+        if (line[4] == NULL || line[4][0] != '/')
+                return false;
+        text_format(s->port, sizeof(s->port), "PGPORT=%s", line[3]);
+        text_format(s->host, sizeof(s->host), "PGHOST=%s", line[4]);
+        text_format(s->path, sizeof(s->path), "PATH=%s%s" CHILD_SEARCH_PATH, r->database.programs,
+                    r->database.programs[0] ? ":" : "");
+        text_format(s->uid, sizeof(s->uid), "--reuid=%u", (unsigned int)user->pw_uid);
+        text_format(s->gid, sizeof(s->gid), "--regid=%u", (unsigned int)user->pw_gid);
+        return true;
+}
+
+/* Runs a query with psql as the server's user, and leaves the result in `s->output`. The database name is
+ * passed in PGDATABASE, because psql could misinterpret it on the command line, for example as a connection
+ * string. */
+static bool run_query(struct psql_context *s, const char *database, const char *sql)
+{
+        char name[128];
+        char *argv[] = {"/usr/bin/setpriv", s->uid, s->gid, "--clear-groups", "psql", "-XAtw", "-c",
+                        (char *)sql,        NULL};
+        struct child_run run = {.argv = argv,
+                                .env = (char *[]){s->path, s->host, s->port, name,
+                                                  "PGOPTIONS=-c search_path=pg_catalog", "LC_ALL=C.UTF-8",
+                                                  NULL},
+                                .limit = QUERY_TIMEOUT,
+                                .errors = true,
+                                .output = s->output,
+                                .size = sizeof(s->output)};
+
+        text_format(name, sizeof(name), "PGDATABASE=%s", database);
+        int r = child_run(&run);
+        if (r == 0 && run.used > 0 && s->output[run.used - 1] == '\n')
+                s->output[run.used - 1] = '\0';
+        if (r == 0 && run.status == 0)
+                return true;
+        fprintf(stderr,
+                "on this machine: postgresql %s: cannot look for UNLOGGED tables: ", s->resource->name);
+        text_print_sanitized(stderr, r != 0             ? strerror(-r)
+                                     : run.status == -1 ? "the server is not responding"
+                                                        : s->output);
+        fputc('\n', stderr);
+        return false;
+}
+
+/* Reports the UNLOGGED tables of one database. `hex` is the name of the database in hexadecimal. The name is
+ * encoded so that it can be extracted reliably from psql's output: a name may contain any character, and the
+ * output may also contain warnings. */
+static void report_unlogged_tables(struct psql_context *s, const char *hex)
+{
+        char database[64] = "";
+        unsigned int byte;
+
+        for (size_t i = 0; i < sizeof(database) - 1 && sscanf(hex + 2 * i, "%2x", &byte) == 1; i++)
+                database[i] = (char)byte;
+        if (!run_query(
+                    s, database,
+                    "select 'tables=' || string_agg(format('%I.%s', current_database(), oid::regclass), ', ' order by relname) "
+                    "from pg_class where relpersistence = 'u' and relkind = 'r'"))
+                return;
+        const char *tables = strstr(s->output, "tables=");
+        if (tables == NULL)
+                return;
+        fprintf(stderr,
+                "on this machine: postgresql %s: a failover or switchover empties the UNLOGGED tables ",
+                s->resource->name);
+        text_print_sanitized(stderr, tables + strlen("tables="));
+        fputs("; to replicate such a table and keep its rows, run ALTER TABLE ... SET LOGGED\n", stderr);
+}
+
+/* Warns on stderr if the PostgreSQL server of `r` is running and has UNLOGGED tables, which are not
+ * replicated. */
+static void cli_check_unlogged_tables(const struct config_resource *r)
+{
+        static struct psql_context s;
+        static char databases[OUTPUT_SIZE];
+
+        s.resource = r;
+        if (geteuid() != 0 || !find_running_server(&s) ||
+            !run_query(
+                    &s, "template1",
+                    "select 'database=' || encode(textsend(datname), 'hex') || ';' from pg_database where datallowconn"))
+                return;
+        memcpy(databases, s.output, sizeof(databases));
+        for (const char *at = databases; (at = strstr(at, "database=")) != NULL; at++)
+                report_unlogged_tables(&s, at + strlen("database="));
+}
+
+/* --- Prerequisites --- */
 
 #define ENABLED_UNITS_GLOB "/etc/systemd/system/*.wants/"
 

@@ -49,6 +49,3 @@ bool cli_db_run_operation(struct cli_db_context *run, const char *node, const ch
 bool cli_db_fetch_group_status(struct cli_db_context *run, struct database_group *ret_group);
 /* Waits until the group has started on a node other than `former`, which may be "". */
 bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct database_group *ret_group);
-
-/* Restarts the server on `node`, or all servers if `node` is NULL. Defined in rolling_restart.c. */
-void cli_db_restart(struct cli_db_context *run, const char *node);

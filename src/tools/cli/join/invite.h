@@ -28,12 +28,3 @@ bool invite_select_node(struct invitation *v, const struct arguments *a, const c
 /* Decides whether the machine with the host name `host` may join. If so, returns the index of its node in
  * `v->config`. Otherwise writes the reason to `why` and returns -1. */
 int invite_authorize_host(const struct invitation *v, const char *host, char *why, size_t size);
-
-/* --- bundle_build.c --- */
-/* Returns true if the cluster has ever had a leader, which means that it has already been started. A node
- * that joins such a cluster must not run `haven init`, but waits until the other nodes accept it as a
- * voter. */
-bool invite_is_cluster_started(const struct invitation *v);
-/* Returns the encoded join bundle (the cluster key and the configuration files; see bundle.h) for `node`. The
- * caller frees it. Returns NULL if a file cannot be read or the bundle is too large. */
-uint8_t *invite_build_bundle(const struct invitation *v, int node, size_t *ret_n);

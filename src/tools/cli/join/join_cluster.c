@@ -1,5 +1,5 @@
 /* `haven join`: fetches the cluster key and the configuration from the inviting node, and installs them. The
- * helper haven-join (helper_client.c) handles the network. */
+ * helper haven-join (helper_main.c) handles the network. */
 #include "tools/cli/connection.h"
 #include "tools/cli/join/bundle.h"
 #include "tools/cli/join/install.h"

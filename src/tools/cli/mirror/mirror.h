@@ -48,10 +48,7 @@ void cli_mirror_print_json(const struct cli_mirror_context *run, const json_t *r
 /* Prints the absolute path of the file that `row`, a result from haven-mirror, refers to. */
 void cli_mirror_print_path(const struct cli_mirror_context *run, const json_t *row);
 
-/* The operations, one for each subcommand. Each leaves its exit status in `run->status`. */
-void cli_mirror_list(struct cli_mirror_context *run);
-void cli_mirror_verify(struct cli_mirror_context *run);
-void cli_mirror_wait_for_replicas(struct cli_mirror_context *run);
+/* The operations of deleted_files.c. Each leaves its exit status in `run->status`. */
 void cli_mirror_list_deleted(struct cli_mirror_context *run);
 void cli_mirror_list_quarantined(struct cli_mirror_context *run);
 void cli_mirror_discard(struct cli_mirror_context *run);

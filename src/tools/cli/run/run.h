@@ -87,13 +87,6 @@ bool run_child_has_exited(const struct run_child *c);
 /* Kills the remaining processes. Returns the command's exit status, or 128 + the signal that ended it. */
 int run_child_finish(struct run_child *c);
 
-/* --- process_tree.c --- */
-
-/* Makes this process a subreaper, so that it becomes the parent of any process of the command whose own
- * parent exits (an orphan). Call before the fork. */
-void run_become_subreaper(struct run_child *c);
-/* Signals the descendants of the command that a signal to its process group does not reach. */
-void run_signal_descendants(const struct run_child *c, int number);
 /* Reaps those of the command's orphaned descendants that have exited. Returns true if any is still
  * running. */
 bool run_reap_orphans(const struct run_child *c);

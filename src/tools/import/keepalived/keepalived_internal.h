@@ -96,15 +96,6 @@ void ka_convert_script_user(struct keepalived_importer *k, int node, struct dire
 void ka_convert_notify_hook(struct keepalived_importer *k, int node, const struct directive *d,
                             struct import_item *in, const char *setting);
 
-/* Copies the VRRP instance's settings for periodic gratuitous ARP to the generated `address` section. */
-void ka_convert_garp_refresh(struct keepalived_importer *k, const struct ka_instance *i,
-                             struct import_item *address);
-
-/* Returns the `penalty` for the tracked item `name`, whose failure lowers the node's priority in the group by
- * `weight`. Returns 0 if the check must have no penalty, and -1 if it must be left out. */
-int ka_convert_weight(struct keepalived_importer *k, struct ka_group *g, int node, int weight,
-                      const char *name, struct input_location at);
-
 /* Removes the lines that keepalived ignores, and joins repeated blocks. */
 void ka_normalize_config(struct import *im, struct directive *in);
 /* Reports a keyword that lacks a parameter which keepalived requires. Returns whether `d` is such a

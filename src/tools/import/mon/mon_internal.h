@@ -21,9 +21,6 @@ struct mon_importer {
 /* Parses the file into a tree in which "watch" contains "service", and "service" contains "period". Returns
  * NULL if the file cannot be read. */
 struct directive *mon_parse_config(struct import *im, const char *path);
-/* Converts the days and hours of a mon period to haven's syntax. Returns NULL if the period is unrestricted
- * or cannot be imported. */
-const char *mon_convert_period(struct import *im, const struct directive *period);
 /* Returns the absolute path of a monitor or alert program. `kind` is "mon.d" or "alert.d". */
 const char *mon_find_program(struct mon_importer *m, const char *kind, const char *name);
 /* Returns true if mon passes no host names to any monitor program of this `watch` block. In mon.cf, a monitor

@@ -27,7 +27,6 @@ bool element_is_stonith(const struct directive *e);
 /* True for a resource that only monitors something and publishes the result as a node attribute (ping,
  * ethmonitor or diskd); see sensors.c. */
 bool element_is_sensor(struct directive *e);
-bool element_is_sbd(const struct directive *e);
 bool element_is_remote(const struct directive *e);
 bool element_is_drbd(const struct directive *e);
 bool element_is_address(const struct directive *e);
@@ -315,10 +314,6 @@ void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struc
  * group as having data that two nodes must never use at once. */
 bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *u);
 void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *u);
-
-/* sbd.c */
-void pcm_convert_watchdog(struct pcm_importer *p);
-void pcm_convert_sbd_device(struct pcm_importer *p, struct import_item *fence, struct directive *e);
 
 /* location.c */
 /* Computes each resource's score on each node from the location constraints. Call after

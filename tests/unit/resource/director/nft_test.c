@@ -2,7 +2,6 @@
  * network of the test's own: that part is skipped without root, or without nft(8). */
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/events.h"
-#include "resource/director/nft/object_names.h"
 #include "resource/director/nft/protocol.h"
 #include "resource/director/nft/ruleset.h"
 #include "resource/director/nft/slots.h"
