@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-static void a_process_is_known_by_its_start(void **state)
+static void process_is_identified_by_start_time(void **state)
 {
         pid_t child = fork();
 
@@ -38,7 +38,7 @@ static void write_events(const char *dir, const char *text)
 }
 
 /* The supervisor frees what is empty: a cgroup that cannot be read must not be taken for that. */
-static void a_cgroup_is_empty_only_when_the_kernel_says_so(void **state)
+static void cgroup_is_empty_only_if_the_kernel_reports_it(void **state)
 {
         char dir[] = "/tmp/haven-running-XXXXXX", events[64];
 
@@ -60,8 +60,8 @@ static void a_cgroup_is_empty_only_when_the_kernel_says_so(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_process_is_known_by_its_start),
-                cmocka_unit_test(a_cgroup_is_empty_only_when_the_kernel_says_so),
+                cmocka_unit_test(process_is_identified_by_start_time),
+                cmocka_unit_test(cgroup_is_empty_only_if_the_kernel_reports_it),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,7 +39,7 @@ static const struct {
          "10 \xe2\x82\xac \xe2\x80\x93 \xe2\x80\x9equoted\xe2\x80\x9c"},
 };
 
-static void foreign_text_is_made_safe(void **state)
+static void untrusted_text_is_sanitized(void **state)
 {
         (void)state;
         for (size_t i = 0; i < ARRAY_SIZE(cleaned); i++) {
@@ -78,7 +78,7 @@ static void text_is_cut_between_characters(void **state)
         }
 }
 
-static void names_are_known(void **state)
+static void names_are_validated(void **state)
 {
         (void)state;
         assert_true(text_is_valid_name("web-1.example_org"));
@@ -87,7 +87,7 @@ static void names_are_known(void **state)
         assert_false(text_is_valid_name("wéb"));
 }
 
-static void a_secret_is_its_file_s_first_line(void **state)
+static void secret_is_the_first_line_of_its_file(void **state)
 {
         static const struct {
                 const char *file, *secret, *wrong;
@@ -125,10 +125,10 @@ static void a_secret_is_its_file_s_first_line(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(foreign_text_is_made_safe),
+                cmocka_unit_test(untrusted_text_is_sanitized),
                 cmocka_unit_test(text_is_cut_between_characters),
-                cmocka_unit_test(names_are_known),
-                cmocka_unit_test(a_secret_is_its_file_s_first_line),
+                cmocka_unit_test(names_are_validated),
+                cmocka_unit_test(secret_is_the_first_line_of_its_file),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

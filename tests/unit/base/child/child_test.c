@@ -63,7 +63,7 @@ static int memory(const char *text)
         return fd;
 }
 
-static void it_has_what_it_was_given_and_no_more(void **state)
+static void child_inherits_only_what_it_is_given(void **state)
 {
         int input = memory("input\n"), output = memory(""), extra = memory("extra\n"), other = dup(output);
         char said[128] = "";
@@ -85,7 +85,7 @@ static void it_has_what_it_was_given_and_no_more(void **state)
         close(other);
 }
 
-static void one_that_cannot_be_run_says_why(void **state)
+static void exec_failure_reports_its_cause(void **state)
 {
         char text[CHILD_STATUS_TEXT_SIZE];
         struct run r;
@@ -98,7 +98,7 @@ static void one_that_cannot_be_run_says_why(void **state)
         assert_string_equal(child_status_format(r.status, text), "cannot execute: No such file or directory");
 }
 
-static void a_signal_reaches_one_that_is_not_there_yet(void **state)
+static void signal_is_delivered_during_spawn(void **state)
 {
         char text[CHILD_STATUS_TEXT_SIZE];
         struct run r;
@@ -112,7 +112,7 @@ static void a_signal_reaches_one_that_is_not_there_yet(void **state)
         assert_string_equal(child_status_format(r.status, text), "killed by signal 9 (Killed)");
 }
 
-static void who_is_forgotten_is_not_heard_of_again(void **state)
+static void abandoned_child_is_not_reported(void **state)
 {
         struct run r;
 
@@ -125,7 +125,7 @@ static void who_is_forgotten_is_not_heard_of_again(void **state)
         assert_int_equal(r.ends, 0);
 }
 
-static void who_is_released_lives_on(void **state)
+static void detached_child_keeps_running(void **state)
 {
         int output = memory("");
         char said[16] = "";
@@ -144,11 +144,11 @@ static void who_is_released_lives_on(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(it_has_what_it_was_given_and_no_more),
-                cmocka_unit_test(one_that_cannot_be_run_says_why),
-                cmocka_unit_test(a_signal_reaches_one_that_is_not_there_yet),
-                cmocka_unit_test(who_is_forgotten_is_not_heard_of_again),
-                cmocka_unit_test(who_is_released_lives_on),
+                cmocka_unit_test(child_inherits_only_what_it_is_given),
+                cmocka_unit_test(exec_failure_reports_its_cause),
+                cmocka_unit_test(signal_is_delivered_during_spawn),
+                cmocka_unit_test(abandoned_child_is_not_reported),
+                cmocka_unit_test(detached_child_keeps_running),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -88,7 +88,7 @@ static void await_first(void)
         }
 }
 
-static void who_lets_pass_before_the_gate_is_overtaken(void **state)
+static void gate_moves_ahead_of_an_accepting_filter(void **state)
 {
         struct node n;
 
@@ -104,7 +104,7 @@ static void who_lets_pass_before_the_gate_is_overtaken(void **state)
         end(&n);
 }
 
-static void the_next_core_puts_its_own_in_the_place(void **state)
+static void restarted_core_replaces_the_gate(void **state)
 {
         struct tcx_list list;
         struct node n;
@@ -133,8 +133,8 @@ static int load_other(void)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(who_lets_pass_before_the_gate_is_overtaken),
-                cmocka_unit_test(the_next_core_puts_its_own_in_the_place),
+                cmocka_unit_test(gate_moves_ahead_of_an_accepting_filter),
+                cmocka_unit_test(restarted_core_replaces_the_gate),
         };
         struct tcx_list list;
         const char *why;

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-static void a_question_before_taking_costs_40_ms(void **state)
+static void duplicate_probe_takes_40_ms(void **state)
 {
         struct lab *lab = *state;
         instant start = instant_now();
@@ -34,7 +34,7 @@ static bool is_foreign(void *user)
         return address_state(((struct lab *)user)->address) == ADDRESS_DUPLICATE;
 }
 
-static void an_answer_to_a_question_that_was_withdrawn_refuses_nothing(void **state)
+static void reply_to_a_canceled_probe_is_ignored(void **state)
 {
         struct lab *lab = *state;
 
@@ -51,7 +51,7 @@ static void an_answer_to_a_question_that_was_withdrawn_refuses_nothing(void **st
 }
 
 /* What was being asked about when the lease ended is not taken under the next. */
-static void a_lapsed_address_is_not_taken(void **state)
+static void expired_address_is_not_acquired(void **state)
 {
         struct lab *lab = *state;
 
@@ -72,7 +72,7 @@ static void on_crowd(void *user, struct address *a, enum address_event event, co
         ((unsigned *)user)[event]++;
 }
 
-static void one_stranger_is_heard_in_a_crowd(struct lab *lab, const char *first, const char *stranger)
+static void assert_duplicate_detected_under_load(struct lab *lab, const char *first, const char *stranger)
 {
         struct address *crowd[CROWD];
         unsigned seen[EVENTS] = {0};
@@ -93,25 +93,25 @@ static void one_stranger_is_heard_in_a_crowd(struct lab *lab, const char *first,
                 address_free(crowd[i]);
 }
 
-static void a_stranger_is_heard_in_a_crowd(void **state)
+static void duplicate_is_detected_under_load(void **state)
 {
         peer("ip addr add 10.9.0.111/24 dev v1");
-        one_stranger_is_heard_in_a_crowd(*state, "10.9.0.0/16", "10.9.0.111/24");
+        assert_duplicate_detected_under_load(*state, "10.9.0.0/16", "10.9.0.111/24");
 }
 
-static void an_ipv6_stranger_is_heard_in_a_crowd(void **state)
+static void ipv6_duplicate_is_detected_under_load(void **state)
 {
         peer("ip addr add fd09::1:111/64 dev v1 nodad");
-        one_stranger_is_heard_in_a_crowd(*state, "fd09::/64", "fd09::1:111/64");
+        assert_duplicate_detected_under_load(*state, "fd09::/64", "fd09::1:111/64");
 }
 
-static void a_stranger_is_refused_by_its_mac(void **state)
+static void duplicate_is_reported_with_its_mac(void **state)
 {
         peer("ip addr add 10.9.0.111/24 dev v1");
         refused_by_a_stranger(*state, "10.9.0.111/24");
 }
 
-static void an_ipv6_stranger_is_refused_by_its_mac(void **state)
+static void ipv6_duplicate_is_reported_with_its_mac(void **state)
 {
         peer("ip addr add fd09::111/64 dev v1 nodad");
         refused_by_a_stranger(*state, "fd09::111/64");
@@ -120,13 +120,13 @@ static void an_ipv6_stranger_is_refused_by_its_mac(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                LAB_TEST(a_question_before_taking_costs_40_ms),
-                LAB_TEST(a_stranger_is_refused_by_its_mac),
-                LAB_TEST(an_ipv6_stranger_is_refused_by_its_mac),
-                LAB_TEST(a_stranger_is_heard_in_a_crowd),
-                LAB_TEST(an_ipv6_stranger_is_heard_in_a_crowd),
-                LAB_TEST(an_answer_to_a_question_that_was_withdrawn_refuses_nothing),
-                LAB_TEST(a_lapsed_address_is_not_taken),
+                LAB_TEST(duplicate_probe_takes_40_ms),
+                LAB_TEST(duplicate_is_reported_with_its_mac),
+                LAB_TEST(ipv6_duplicate_is_reported_with_its_mac),
+                LAB_TEST(duplicate_is_detected_under_load),
+                LAB_TEST(ipv6_duplicate_is_detected_under_load),
+                LAB_TEST(reply_to_a_canceled_probe_is_ignored),
+                LAB_TEST(expired_address_is_not_acquired),
         };
         const char *why;
 

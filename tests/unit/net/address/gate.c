@@ -298,13 +298,13 @@ static void judge_rows(bool in_shut, bool out_shut, const char *when)
         assert_int_equal(wrong, 0);
 }
 
-static void everything_passes_where_nothing_is_guarded(void **state)
+static void unguarded_address_passes_all_packets(void **state)
 {
         lease_gate_set_expiry(gate, INSTANT_LONG_AGO);
         judge_rows(false, false, "nothing guarded");
 }
 
-static void everything_passes_while_the_lease_lasts(void **state)
+static void valid_lease_passes_all_packets(void **state)
 {
         guard(V4, true);
         guard(V6, true);
@@ -314,7 +314,7 @@ static void everything_passes_while_the_lease_lasts(void **state)
         judge_rows(false, false, "leased for ever");
 }
 
-static void nothing_reaches_or_leaves_it_when_the_lease_is_over(void **state)
+static void expired_lease_blocks_both_directions(void **state)
 {
         guard(V4, true);
         guard(V6, true);
@@ -326,7 +326,7 @@ static void nothing_reaches_or_leaves_it_when_the_lease_is_over(void **state)
         judge_rows(false, false, "renewed");
 }
 
-static void guarded_without_a_lease_it_is_shut_by_any_clock(void **state)
+static void gate_without_a_lease_is_always_closed(void **state)
 {
         lease_gate_set_expiry(gate, instant_add(instant_now(), span_s(60)));
         guard(V4, false);
@@ -334,7 +334,7 @@ static void guarded_without_a_lease_it_is_shut_by_any_clock(void **state)
         judge_rows(true, true, "shut");
 }
 
-static void of_an_address_that_has_left_only_what_is_late_is_dropped(void **state)
+static void released_address_drops_only_late_packets(void **state)
 {
         lease_gate_set_expiry(gate, instant_add(instant_now(), span_s(60)));
         guard(V4, true);
@@ -348,7 +348,7 @@ static void of_an_address_that_has_left_only_what_is_late_is_dropped(void **stat
 }
 
 /* A director's that is a real server, too, and was the active one: it goes on answering clients. */
-static void an_address_that_goes_on_being_served_is_answered_for_no_more(void **state)
+static void kept_address_sends_no_neighbor_replies(void **state)
 {
         const struct {
                 const char *name;
@@ -381,7 +381,7 @@ static void an_address_that_goes_on_being_served_is_answered_for_no_more(void **
         }
 }
 
-static void it_shuts_by_itself_at_the_deadline(void **state)
+static void gate_closes_at_the_deadline(void **state)
 {
         const struct frame f = ipv4(V4_OTHER, V4, 0, 0);
         instant end = instant_add(instant_now(), span_ms(20));
@@ -400,7 +400,7 @@ static void it_shuts_by_itself_at_the_deadline(void **state)
         }
 }
 
-static void those_that_have_left_make_room(void **state)
+static void released_addresses_free_their_slots(void **state)
 {
         struct ip ip = {.family = AF_INET, .bytes = {10, 1}};
 
@@ -437,14 +437,14 @@ static int close_gate(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                WITH_A_GATE(everything_passes_where_nothing_is_guarded),
-                WITH_A_GATE(everything_passes_while_the_lease_lasts),
-                WITH_A_GATE(nothing_reaches_or_leaves_it_when_the_lease_is_over),
-                WITH_A_GATE(guarded_without_a_lease_it_is_shut_by_any_clock),
-                WITH_A_GATE(of_an_address_that_has_left_only_what_is_late_is_dropped),
-                WITH_A_GATE(an_address_that_goes_on_being_served_is_answered_for_no_more),
-                WITH_A_GATE(it_shuts_by_itself_at_the_deadline),
-                WITH_A_GATE(those_that_have_left_make_room),
+                WITH_A_GATE(unguarded_address_passes_all_packets),
+                WITH_A_GATE(valid_lease_passes_all_packets),
+                WITH_A_GATE(expired_lease_blocks_both_directions),
+                WITH_A_GATE(gate_without_a_lease_is_always_closed),
+                WITH_A_GATE(released_address_drops_only_late_packets),
+                WITH_A_GATE(kept_address_sends_no_neighbor_replies),
+                WITH_A_GATE(gate_closes_at_the_deadline),
+                WITH_A_GATE(released_addresses_free_their_slots),
         };
         char reason[LEASE_GATE_ERROR_SIZE];
 

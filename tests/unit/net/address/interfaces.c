@@ -84,7 +84,7 @@ static unsigned covering(const struct interfaces *all, const char *text)
         return link ? link->index : 0;
 }
 
-static void carrier_is_what_the_kernel_can_use(void **state)
+static void carrier_requires_a_usable_link(void **state)
 {
         static const struct {
                 unsigned flags;
@@ -106,7 +106,7 @@ static void carrier_is_what_the_kernel_can_use(void **state)
         interfaces_free(&all);
 }
 
-static void leaving_a_bridge_is_not_vanishing(void **state)
+static void interface_remains_after_leaving_a_bridge(void **state)
 {
         struct interfaces all = {0};
 
@@ -118,7 +118,7 @@ static void leaving_a_bridge_is_not_vanishing(void **state)
         interfaces_free(&all);
 }
 
-static void addresses_go_with_their_interface(void **state)
+static void addresses_are_removed_with_their_interface(void **state)
 {
         struct interfaces all = {0};
         struct ip ip;
@@ -157,7 +157,7 @@ static void the_interface_is_found_by_its_network(void **state)
         interfaces_free(&all);
 }
 
-static void what_a_message_does_not_name_stays(void **state)
+static void omitted_attributes_keep_their_values(void **state)
 {
         struct interfaces all = {0};
 
@@ -213,7 +213,7 @@ static void has_other_names(void)
         interfaces_free(&all);
 }
 
-static void an_interface_has_other_names(void **state)
+static void interface_is_found_by_alternative_name(void **state)
 {
         has_other_names();
         names_first = true;
@@ -223,12 +223,12 @@ static void an_interface_has_other_names(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(carrier_is_what_the_kernel_can_use),
-                cmocka_unit_test(what_a_message_does_not_name_stays),
-                cmocka_unit_test(leaving_a_bridge_is_not_vanishing),
-                cmocka_unit_test(addresses_go_with_their_interface),
+                cmocka_unit_test(carrier_requires_a_usable_link),
+                cmocka_unit_test(omitted_attributes_keep_their_values),
+                cmocka_unit_test(interface_remains_after_leaving_a_bridge),
+                cmocka_unit_test(addresses_are_removed_with_their_interface),
                 cmocka_unit_test(the_interface_is_found_by_its_network),
-                cmocka_unit_test(an_interface_has_other_names),
+                cmocka_unit_test(interface_is_found_by_alternative_name),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,7 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static void taking_tells_the_peer_and_is_proven(void **state)
+static void acquisition_is_announced_and_verified(void **state)
 {
         struct lab *lab = *state;
 
@@ -39,7 +39,7 @@ static void taking_tells_the_peer_and_is_proven(void **state)
         assert_int_equal(address_release(lab->address), 0); /* safe in every state */
 }
 
-static void an_ipv6_address_is_usable_at_once_and_proven(void **state)
+static void ipv6_address_is_usable_at_once_and_verified(void **state)
 {
         struct lab *lab = *state;
 
@@ -59,7 +59,7 @@ static void an_ipv6_address_is_usable_at_once_and_proven(void **state)
         assert_true(here_is("ip -6 route show fd09::/64 dev v0 | grep -q fd09"));
 }
 
-static void what_others_remove_is_restored_until_it_is_a_fight(void **state)
+static void removed_address_is_restored_up_to_a_limit(void **state)
 {
         struct lab *lab = *state;
 
@@ -92,7 +92,7 @@ static bool is_back(void *user)
 }
 
 /* What `ifdown` and `ifup` do. */
-static void a_restart_of_the_network_is_one_removal_and_changes_no_order(void **state)
+static void network_restart_counts_once_and_keeps_address_order(void **state)
 {
         struct lab *lab = *state;
 
@@ -110,7 +110,7 @@ static void a_restart_of_the_network_is_one_removal_and_changes_no_order(void **
         assert_true(is_back(lab));
 }
 
-static void beside_a_wider_network_of_its_own_it_brings_no_route(void **state)
+static void address_in_a_wider_local_network_adds_no_route(void **state)
 {
         struct lab *lab = *state;
 
@@ -125,7 +125,7 @@ static void beside_a_wider_network_of_its_own_it_brings_no_route(void **state)
         await_true(lab, comes_from_its_own);
 }
 
-static void releasing_and_taking_again_is_no_removal(void **state)
+static void reacquisition_does_not_count_as_removal(void **state)
 {
         struct lab *lab = *state;
 
@@ -141,7 +141,7 @@ static void releasing_and_taking_again_is_no_removal(void **state)
         assert_int_equal(lab->seen[ADDRESS_EV_LOST], 0);
 }
 
-static void lost_carrier_is_told_at_once(void **state)
+static void carrier_loss_is_reported_at_once(void **state)
 {
         struct lab *lab = *state;
 
@@ -162,7 +162,7 @@ static void lost_carrier_is_told_at_once(void **state)
         assert_int_equal(lab->seen[ADDRESS_EV_LOST], 0);
 }
 
-static void without_carrier_it_is_asked_and_taken_later(void **state)
+static void probe_and_acquisition_wait_for_carrier(void **state)
 {
         struct lab *lab = *state;
 
@@ -177,7 +177,7 @@ static void without_carrier_it_is_asked_and_taken_later(void **state)
         assert_int_equal(lab->seen[ADDRESS_EV_REFUSED], 0);
 }
 
-static void released_while_it_waits_it_stays_away(void **state)
+static void release_cancels_a_waiting_acquisition(void **state)
 {
         struct lab *lab = *state;
 
@@ -192,7 +192,7 @@ static void released_while_it_waits_it_stays_away(void **state)
         assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
 }
 
-static void a_lease_that_ends_while_asking_may_be_renewed(void **state)
+static void lease_can_be_renewed_after_expiry_during_probe(void **state)
 {
         struct lab *lab = *state;
 
@@ -205,7 +205,7 @@ static void a_lease_that_ends_while_asking_may_be_renewed(void **state)
         await(lab, ADDRESS_EV_ACQUIRED, 1);
 }
 
-static void carrier_lost_while_asking_is_no_answer(void **state)
+static void carrier_loss_invalidates_the_probe(void **state)
 {
         struct lab *lab = *state;
 
@@ -219,7 +219,7 @@ static void carrier_lost_while_asking_is_no_answer(void **state)
         assert_int_equal(lab->seen[ADDRESS_EV_REFUSED], 0);
 }
 
-static void an_interface_that_comes_later_is_waited_for(void **state)
+static void acquisition_waits_for_a_missing_interface(void **state)
 {
         struct lab *lab = *state;
 
@@ -267,7 +267,7 @@ static void the_interface_is_found_and_followed_by_its_network(void **state)
         here("ip link del x0");
 }
 
-static void the_kernel_removes_what_is_not_renewed(void **state)
+static void kernel_removes_an_unrenewed_address(void **state)
 {
         struct lab *lab = *state;
 
@@ -301,12 +301,12 @@ static void renewed_stays(struct lab *lab, const char *text)
         uv_timer_stop(&lab->renewal);
 }
 
-static void what_is_renewed_stays(void **state)
+static void renewed_address_remains(void **state)
 {
         renewed_stays(*state, "10.9.0.111/24");
 }
 
-static void what_is_renewed_stays_with_ipv6(void **state)
+static void renewed_ipv6_address_remains(void **state)
 {
         renewed_stays(*state, "fd09::111/64");
 }
@@ -326,7 +326,7 @@ static void a_lease_longer_than_the_kernels_lifetime_is_kept(void **state)
         assert_int_equal(lab->seen[ADDRESS_EV_REMOVED_AND_RESTORED], 0);
 }
 
-static void an_adopted_address_is_kept_and_proven(void **state)
+static void adopted_address_is_kept_and_verified(void **state)
 {
         struct lab *lab = *state;
 
@@ -345,7 +345,7 @@ static void another_claims_it(void)
              "ip link set v1 down && ip link set v1 up"); /* which makes it send a gratuitous ARP */
 }
 
-static void a_second_claim_is_told_and_answered(void **state)
+static void conflict_is_reported_and_answered(void **state)
 {
         struct lab *lab = *state;
 
@@ -358,7 +358,7 @@ static void a_second_claim_is_told_and_answered(void **state)
                     address_state(lab->address) == ADDRESS_VERIFIED);
 }
 
-static void after_its_interface_was_down_all_is_heard_again(void **state)
+static void listener_recovers_after_interface_down(void **state)
 {
         struct lab *lab = *state;
 
@@ -374,7 +374,7 @@ static void after_its_interface_was_down_all_is_heard_again(void **state)
         await(lab, ADDRESS_EV_CONFLICT, 1);
 }
 
-static void what_was_lost_in_a_flood_is_read_and_what_follows_heard(void **state)
+static void monitor_recovers_after_a_flood(void **state)
 {
         struct lab *lab = *state;
 
@@ -392,7 +392,7 @@ static void what_was_lost_in_a_flood_is_read_and_what_follows_heard(void **state
         await(lab, ADDRESS_EV_CARRIER_RESTORED, 1);
 }
 
-static void silent_neighbours_are_an_alarm_and_none_is_not(void **state)
+static void alarm_requires_unresponsive_neighbors(void **state)
 {
         struct lab *lab = *state;
         struct address_spec w = {.device = "v0", .verify_count = 1};
@@ -546,7 +546,7 @@ static void on_event_free(void *user, struct address *a, enum address_event even
         }
 }
 
-static void an_address_may_be_freed_by_who_is_told(void **state)
+static void address_can_be_freed_by_its_callback(void **state)
 {
         struct lab *lab = *state;
         struct address_spec w = {.device = "v0"};
@@ -573,7 +573,7 @@ static void on_event_take(void *user, struct address *a, enum address_event even
                 address_acquire(lab->address, false, in_s(60));
 }
 
-static void taking_while_being_told_is_no_removal(void **state)
+static void acquisition_in_a_callback_does_not_count_as_removal(void **state)
 {
         struct lab *lab = *state;
         struct address_spec w = {.device = "x0"};
@@ -593,28 +593,28 @@ static void taking_while_being_told_is_no_removal(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                LAB_TEST(taking_tells_the_peer_and_is_proven),
-                LAB_TEST(an_ipv6_address_is_usable_at_once_and_proven),
-                LAB_TEST(what_others_remove_is_restored_until_it_is_a_fight),
-                LAB_TEST(a_restart_of_the_network_is_one_removal_and_changes_no_order),
-                LAB_TEST(beside_a_wider_network_of_its_own_it_brings_no_route),
-                LAB_TEST(releasing_and_taking_again_is_no_removal),
-                LAB_TEST(lost_carrier_is_told_at_once),
-                LAB_TEST(without_carrier_it_is_asked_and_taken_later),
-                LAB_TEST(released_while_it_waits_it_stays_away),
-                LAB_TEST(a_lease_that_ends_while_asking_may_be_renewed),
-                LAB_TEST(an_interface_that_comes_later_is_waited_for),
+                LAB_TEST(acquisition_is_announced_and_verified),
+                LAB_TEST(ipv6_address_is_usable_at_once_and_verified),
+                LAB_TEST(removed_address_is_restored_up_to_a_limit),
+                LAB_TEST(network_restart_counts_once_and_keeps_address_order),
+                LAB_TEST(address_in_a_wider_local_network_adds_no_route),
+                LAB_TEST(reacquisition_does_not_count_as_removal),
+                LAB_TEST(carrier_loss_is_reported_at_once),
+                LAB_TEST(probe_and_acquisition_wait_for_carrier),
+                LAB_TEST(release_cancels_a_waiting_acquisition),
+                LAB_TEST(lease_can_be_renewed_after_expiry_during_probe),
+                LAB_TEST(acquisition_waits_for_a_missing_interface),
                 LAB_TEST(the_interface_is_found_and_followed_by_its_network),
-                LAB_TEST(the_kernel_removes_what_is_not_renewed),
-                LAB_TEST(what_is_renewed_stays),
-                LAB_TEST(what_is_renewed_stays_with_ipv6),
-                LAB_TEST(carrier_lost_while_asking_is_no_answer),
+                LAB_TEST(kernel_removes_an_unrenewed_address),
+                LAB_TEST(renewed_address_remains),
+                LAB_TEST(renewed_ipv6_address_remains),
+                LAB_TEST(carrier_loss_invalidates_the_probe),
                 LAB_TEST(a_lease_longer_than_the_kernels_lifetime_is_kept),
-                LAB_TEST(an_adopted_address_is_kept_and_proven),
-                LAB_TEST(a_second_claim_is_told_and_answered),
-                LAB_TEST(after_its_interface_was_down_all_is_heard_again),
-                LAB_TEST(what_was_lost_in_a_flood_is_read_and_what_follows_heard),
-                LAB_TEST(silent_neighbours_are_an_alarm_and_none_is_not),
+                LAB_TEST(adopted_address_is_kept_and_verified),
+                LAB_TEST(conflict_is_reported_and_answered),
+                LAB_TEST(listener_recovers_after_interface_down),
+                LAB_TEST(monitor_recovers_after_a_flood),
+                LAB_TEST(alarm_requires_unresponsive_neighbors),
                 LAB_TEST(releasing_leaves_the_hosts_own_address),
                 LAB_TEST(the_supervisor_removes_without_a_loop),
                 LAB_TEST(release_removes_entries_of_other_programs),
@@ -622,8 +622,8 @@ int main(void)
                 LAB_TEST(release_removes_ipv6_entry_with_other_prefix_length),
                 LAB_TEST(release_keeps_link_local_address_of_other_link),
                 LAB_TEST(cleanup_removes_entries_of_other_programs),
-                LAB_TEST(taking_while_being_told_is_no_removal),
-                LAB_TEST(an_address_may_be_freed_by_who_is_told),
+                LAB_TEST(acquisition_in_a_callback_does_not_count_as_removal),
+                LAB_TEST(address_can_be_freed_by_its_callback),
         };
         const char *why;
 

@@ -25,7 +25,7 @@ static struct ip ip(const char *text)
         return parsed;
 }
 
-static void arp_packets_are_what_rfc_826_and_5227_say(void **state)
+static void arp_packets_follow_rfc_826_and_5227(void **state)
 {
         static const uint8_t request[ARP_PACKET_SIZE] = {0,  1, 8, 0,   6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
                                                          10, 0, 0, 111, 0, 0, 0, 0, 0, 0, 10, 0, 0, 111};
@@ -81,7 +81,7 @@ static void broken_arp_is_refused(void **state)
 }
 
 /* The checksums come from another implementation of RFC 4443 2.3. */
-static void an_advertisement_is_what_rfc_4861_says(void **state)
+static void advertisement_follows_rfc_4861(void **state)
 {
         static const uint8_t golden[NDP_PACKET_SIZE] = {
                 0x60, 0,    0,    0,    0,    32, 58, 255, /* header */
@@ -164,7 +164,7 @@ static void broken_neighbour_messages_are_refused(void **state)
         }
 }
 
-static void arp_is_understood(void **state)
+static void arp_packets_are_classified(void **state)
 {
         static const char *const it = "10.0.0.111";
         static const struct {
@@ -198,7 +198,7 @@ static void arp_is_understood(void **state)
         }
 }
 
-static void neighbour_messages_are_understood(void **state)
+static void neighbor_messages_are_classified(void **state)
 {
         static const struct {
                 enum ndp_type type;
@@ -233,7 +233,7 @@ static void neighbour_messages_are_understood(void **state)
         }
 }
 
-static void announcements_thin_out_and_never_stop(void **state)
+static void announcements_slow_down_but_continue(void **state)
 {
         static const int64_t ms[] = {0, 20, 100, 300, 1000, 2000, 4000, 8000, 38000, 68000};
 
@@ -244,14 +244,14 @@ static void announcements_thin_out_and_never_stop(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(arp_packets_are_what_rfc_826_and_5227_say),
+                cmocka_unit_test(arp_packets_follow_rfc_826_and_5227),
                 cmocka_unit_test(broken_arp_is_refused),
-                cmocka_unit_test(an_advertisement_is_what_rfc_4861_says),
+                cmocka_unit_test(advertisement_follows_rfc_4861),
                 cmocka_unit_test(solicitations_go_to_the_solicited_node),
                 cmocka_unit_test(broken_neighbour_messages_are_refused),
-                cmocka_unit_test(arp_is_understood),
-                cmocka_unit_test(neighbour_messages_are_understood),
-                cmocka_unit_test(announcements_thin_out_and_never_stop),
+                cmocka_unit_test(arp_packets_are_classified),
+                cmocka_unit_test(neighbor_messages_are_classified),
+                cmocka_unit_test(announcements_slow_down_but_continue),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -48,7 +48,7 @@ static pid_t begin_changes(void)
         _exit(1);
 }
 
-static void a_table_that_changes_is_read_whole(void **state)
+static void changing_table_is_read_completely(void **state)
 {
         struct netlink n;
 
@@ -76,7 +76,7 @@ static int gives_up(const struct nlmsghdr *message, void *user)
         return MNL_CB_ERROR;
 }
 
-static void after_a_reading_that_was_given_up_the_next_is_good(void **state)
+static void dump_succeeds_after_an_aborted_dump(void **state)
 {
         struct interfaces all = {0};
         struct netlink n;
@@ -92,8 +92,8 @@ static void after_a_reading_that_was_given_up_the_next_is_good(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_table_that_changes_is_read_whole),
-                cmocka_unit_test(after_a_reading_that_was_given_up_the_next_is_good),
+                cmocka_unit_test(changing_table_is_read_completely),
+                cmocka_unit_test(dump_succeeds_after_an_aborted_dump),
         };
         const char *why;
 

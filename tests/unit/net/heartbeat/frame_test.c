@@ -52,7 +52,7 @@ static size_t packet_make(uint8_t *packet, size_t n, int kind)
         return n;
 }
 
-static void what_is_written_is_read_at_every_length(void **state)
+static void frame_round_trips_at_every_length(void **state)
 {
         struct frame_reader *r = reader_new();
         static uint8_t packet[MOST], frame[FRAME_SIZE(MOST)];
@@ -74,7 +74,7 @@ static void what_is_written_is_read_at_every_length(void **state)
         free(r);
 }
 
-static void the_bytes_are_those_of_the_standards(void **state)
+static void encoding_follows_the_standards(void **state)
 {
         /* the CRC's check value for "123456789" is cbf43926 (ITU-T V.42) */
         static const uint8_t nine[] = {0,   14,  '1', '2',  '3',  '4',  '5',  '6',
@@ -106,7 +106,7 @@ static void frames_back_to_back_are_all_read(void **state)
 
 /* Wherever a frame is cut, at either end, the next one is read; the rest of the first is noise at most once.
  */
-static void a_frame_cut_anywhere_costs_no_other(void **state)
+static void truncated_frame_does_not_affect_others(void **state)
 {
         uint8_t packet[280], frame[FRAME_SIZE(280)];
         size_t n = frame_encode(packet, packet_make(packet, sizeof(packet), 2), frame);
@@ -130,7 +130,7 @@ static void a_frame_cut_anywhere_costs_no_other(void **state)
                 }
 }
 
-static void who_joins_in_the_middle_counts_no_noise(void **state)
+static void initial_partial_frame_is_not_counted_as_noise(void **state)
 {
         uint8_t packet[100], frame[FRAME_SIZE(100)];
         size_t n = frame_encode(packet, packet_make(packet, sizeof(packet), 2), frame);
@@ -165,7 +165,7 @@ static void every_changed_byte_is_noticed(void **state)
                 }
 }
 
-static void noise_between_frames_costs_none(void **state)
+static void noise_between_frames_loses_no_frame(void **state)
 {
         uint8_t packet[200], frame[FRAME_SIZE(200)];
         static uint8_t noise[5 * MOST];
@@ -190,13 +190,13 @@ static void noise_between_frames_costs_none(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_written_is_read_at_every_length),
-                cmocka_unit_test(the_bytes_are_those_of_the_standards),
+                cmocka_unit_test(frame_round_trips_at_every_length),
+                cmocka_unit_test(encoding_follows_the_standards),
                 cmocka_unit_test(frames_back_to_back_are_all_read),
-                cmocka_unit_test(a_frame_cut_anywhere_costs_no_other),
-                cmocka_unit_test(who_joins_in_the_middle_counts_no_noise),
+                cmocka_unit_test(truncated_frame_does_not_affect_others),
+                cmocka_unit_test(initial_partial_frame_is_not_counted_as_noise),
                 cmocka_unit_test(every_changed_byte_is_noticed),
-                cmocka_unit_test(noise_between_frames_costs_none),
+                cmocka_unit_test(noise_between_frames_loses_no_frame),
         };
 
         srand(1);

@@ -40,7 +40,7 @@ static const struct witness_reply answered = {.to = 0x11223344,
                                               .document_size = sizeof(document),
                                               .document = document};
 
-static void a_question_is_read_as_it_was_written(void **state)
+static void request_round_trips(void **state)
 {
         uint8_t body[256], again[256];
         struct witness_request q;
@@ -59,7 +59,7 @@ static void a_question_is_read_as_it_was_written(void **state)
                                          0); /* just before a field: a question without those that follow */
 }
 
-static void an_answer_is_read_as_it_was_written(void **state)
+static void reply_round_trips(void **state)
 {
         uint8_t body[256], again[256];
         struct witness_reply a;
@@ -73,7 +73,7 @@ static void an_answer_is_read_as_it_was_written(void **state)
                     a.document_size == sizeof(document));
 }
 
-static void neither_passes_for_the_other(void **state)
+static void request_and_reply_are_distinguished(void **state)
 {
         uint8_t body[256];
         struct witness_request q;
@@ -85,7 +85,7 @@ static void neither_passes_for_the_other(void **state)
         assert_int_not_equal(witness_request_decode(body, (size_t)n, &q), PACKET_ACCEPTED);
 }
 
-static void a_field_of_a_later_release_is_passed_over_unless_it_must_be_known(void **state)
+static void unknown_field_is_skipped_unless_required(void **state)
 {
         static const uint8_t later[] = {0x20, 0, 1, 42};
         struct witness_request q;
@@ -101,10 +101,10 @@ static void a_field_of_a_later_release_is_passed_over_unless_it_must_be_known(vo
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_question_is_read_as_it_was_written),
-                cmocka_unit_test(an_answer_is_read_as_it_was_written),
-                cmocka_unit_test(neither_passes_for_the_other),
-                cmocka_unit_test(a_field_of_a_later_release_is_passed_over_unless_it_must_be_known),
+                cmocka_unit_test(request_round_trips),
+                cmocka_unit_test(reply_round_trips),
+                cmocka_unit_test(request_and_reply_are_distinguished),
+                cmocka_unit_test(unknown_field_is_skipped_unless_required),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -62,7 +62,7 @@ static bool beat(struct end *a, struct end *b)
         return a->silent <= SILENT_MAX && b->silent <= SILENT_MAX;
 }
 
-static void whoever_shares_a_key_is_heard(void **state)
+static void nodes_with_a_common_key_communicate(void **state)
 {
         for (int story = 0; story < 20000; story++) {
                 struct end a = {0}, b = {0};
@@ -82,7 +82,7 @@ static void whoever_shares_a_key_is_heard(void **state)
         }
 }
 
-static void who_wants_the_same_key_comes_to_it(void **state)
+static void nodes_converge_on_their_preferred_key(void **state)
 {
         static const size_t orders[][4] = {{1, 1, 2, 2}, {2, 2, 2, 2}, {2, 1, 2, 2}, {1, 2, 2, 2}};
 
@@ -103,7 +103,7 @@ static void who_wants_the_same_key_comes_to_it(void **state)
         }
 }
 
-static void a_node_that_comes_up_is_heard_whatever_it_has(void **state)
+static void starting_node_is_accepted_with_either_key(void **state)
 {
         for (size_t i = 0; i < RINGS; i++)
                 for (size_t k = 0; k < RINGS; k++) {
@@ -118,9 +118,9 @@ static void a_node_that_comes_up_is_heard_whatever_it_has(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(whoever_shares_a_key_is_heard),
-                cmocka_unit_test(who_wants_the_same_key_comes_to_it),
-                cmocka_unit_test(a_node_that_comes_up_is_heard_whatever_it_has),
+                cmocka_unit_test(nodes_with_a_common_key_communicate),
+                cmocka_unit_test(nodes_converge_on_their_preferred_key),
+                cmocka_unit_test(starting_node_is_accepted_with_either_key),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,7 +42,7 @@ static void write_file(const char *text, mode_t mode)
         assert_int_equal(chmod(path, mode), 0);
 }
 
-static void what_is_saved_is_loaded(void **state)
+static void key_file_round_trips(void **state)
 {
         struct keyring keys = {.count = 2};
         struct keyring back;
@@ -80,7 +80,7 @@ static void comments_and_blanks_are_allowed(void **state)
         assert_int_equal(keys.key[0].number, 8);
 }
 
-static void unsafe_permissions_are_named_with_their_repair(void **state)
+static void unsafe_permissions_are_reported_with_a_remedy(void **state)
 {
         struct keyring keys = {.count = 99};
         char repair[128];
@@ -100,7 +100,7 @@ static void unsafe_permissions_are_named_with_their_repair(void **state)
         assert_int_equal(keys.count, 99);
 }
 
-static void a_stranger_s_key_file_is_unsafe(void **state)
+static void key_file_of_another_user_is_unsafe(void **state)
 {
         struct keyring keys;
 
@@ -112,7 +112,7 @@ static void a_stranger_s_key_file_is_unsafe(void **state)
         assert_non_null(strstr(reason, "chown root:"));
 }
 
-static void what_is_no_key_is_named_by_line_and_not_quoted(void **state)
+static void invalid_line_is_reported_without_its_content(void **state)
 {
         struct keyring keys;
         static const struct {
@@ -144,7 +144,7 @@ static void what_is_no_key_is_named_by_line_and_not_quoted(void **state)
         }
 }
 
-static void a_missing_file_says_how_to_make_one(void **state)
+static void missing_file_is_reported_with_a_remedy(void **state)
 {
         struct keyring keys;
 
@@ -159,12 +159,12 @@ static void a_missing_file_says_how_to_make_one(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_saved_is_loaded),
+                cmocka_unit_test(key_file_round_trips),
                 cmocka_unit_test(comments_and_blanks_are_allowed),
-                cmocka_unit_test(unsafe_permissions_are_named_with_their_repair),
-                cmocka_unit_test(a_stranger_s_key_file_is_unsafe),
-                cmocka_unit_test(what_is_no_key_is_named_by_line_and_not_quoted),
-                cmocka_unit_test(a_missing_file_says_how_to_make_one),
+                cmocka_unit_test(unsafe_permissions_are_reported_with_a_remedy),
+                cmocka_unit_test(key_file_of_another_user_is_unsafe),
+                cmocka_unit_test(invalid_line_is_reported_without_its_content),
+                cmocka_unit_test(missing_file_is_reported_with_a_remedy),
         };
 
         return cmocka_run_group_tests(tests, make_directory, remove_directory);

@@ -60,7 +60,7 @@ static enum packet_result open_with(const struct packet_cipher *s, size_t n)
         return r == PACKET_ACCEPTED ? packet_decode(opened, opened_n, &back) : r;
 }
 
-static void what_is_said_is_heard(void **state)
+static void message_round_trips(void **state)
 {
         struct packet_cipher s = make_seal("shop", 1, 0);
         uint64_t seed = 3;
@@ -77,7 +77,7 @@ static void what_is_said_is_heard(void **state)
 }
 
 /* A 115200 baud line carries eleven bytes a millisecond. */
-static void a_quiet_packet_is_small(void **state)
+static void idle_packet_is_small(void **state)
 {
         assert_in_range(sample_packet(), 100, 184);
 }
@@ -101,7 +101,7 @@ static void the_largest_message_fits_a_packet(void **state)
 }
 
 /* Two releases that write other bytes under one version do not hear each other. */
-static void the_bytes_are_those_of_the_golden_files(void **state)
+static void encoding_matches_the_golden_files(void **state)
 {
         uint8_t golden[PACKET_MAX];
         size_t n = sample_packet();
@@ -115,7 +115,7 @@ static void the_bytes_are_those_of_the_golden_files(void **state)
 }
 
 /* What a node of an earlier release passes over: it hears the rest. */
-static void copies_are_passed_over_by_who_does_not_know_them(void **state)
+static void replica_reports_are_an_optional_field(void **state)
 {
         uint8_t golden[PACKET_BODY_MAX];
 
@@ -345,7 +345,7 @@ static void a_request_to_detach_is_flag_256(void **state)
 
 /* A section that came later. A release that does not know it passes it over, and the rest counts: so does
  * this one, where a later release says yet more. */
-static void a_penalty_is_said_where_there_is_one(void **state)
+static void penalty_is_sent_only_if_set(void **state)
 {
         sample_message(&message);
         int before = packet_encode(&message, body, sizeof(body));
@@ -358,7 +358,7 @@ static void a_penalty_is_said_where_there_is_one(void **state)
         assert_int_equal(back.penalty, 0);
 }
 
-static void how_late_things_come_is_said_now_and_then(void **state)
+static void delay_report_is_an_optional_field(void **state)
 {
         sample_message(&message);
         int before = packet_encode(&message, body, sizeof(body));
@@ -386,7 +386,7 @@ static void how_late_things_come_is_said_now_and_then(void **state)
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }
 
-static void what_a_node_lacks_is_passed_over_by_who_does_not_know_it(void **state)
+static void readiness_is_an_optional_field(void **state)
 {
         uint8_t golden[PACKET_BODY_MAX];
         size_t wants = 3 + 9;
@@ -449,7 +449,7 @@ static void a_packet_with_any_bit_changed_is_refused(void **state)
         assert_refused(open_with(&s, n), PACKET_ACCEPTED);
 }
 
-static void each_wrong_packet_has_its_name(void **state)
+static void invalid_packets_report_their_cause(void **state)
 {
         struct packet_cipher other_cluster = make_seal("farm", 1, 0);
         struct packet_cipher other_key = make_seal("shop", 2, 0);
@@ -464,7 +464,7 @@ static void each_wrong_packet_has_its_name(void **state)
 }
 
 /* One name's hash may collide, and one key file may serve two clusters: the derived keys still differ. */
-static void equal_keys_of_two_clusters_do_not_open_each_other(void **state)
+static void packet_of_another_cluster_is_refused_despite_equal_keys(void **state)
 {
         struct packet_cipher farm = make_seal("farm", 1, 0);
         struct packet_cipher shop = make_seal("shop", 1, 0);
@@ -566,7 +566,7 @@ static void sections_of_a_later_release_are_skipped_unless_required(void **state
         assert_refused(packet_decode(body, n + sizeof(twice), &back), PACKET_BAD_VALUE);
 }
 
-static void values_that_cannot_be_are_refused(void **state)
+static void invalid_values_are_refused(void **state)
 {
         static const struct {
                 const char *what;
@@ -618,7 +618,7 @@ static void values_that_cannot_be_are_refused(void **state)
         assert_refused(packet_decode(body, n, &back), PACKET_BAD_VALUE);
 }
 
-static void every_refusal_has_a_name_of_its_own(void **state)
+static void refusal_names_are_unique(void **state)
 {
         for (enum packet_result i = PACKET_ACCEPTED; i < PACKET_RESULT_COUNT; i++) {
                 assert_non_null(packet_result_name(i));
@@ -630,11 +630,11 @@ static void every_refusal_has_a_name_of_its_own(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_said_is_heard),
-                cmocka_unit_test(a_quiet_packet_is_small),
+                cmocka_unit_test(message_round_trips),
+                cmocka_unit_test(idle_packet_is_small),
                 cmocka_unit_test(the_largest_message_fits_a_packet),
-                cmocka_unit_test(the_bytes_are_those_of_the_golden_files),
-                cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
+                cmocka_unit_test(encoding_matches_the_golden_files),
+                cmocka_unit_test(readiness_is_an_optional_field),
                 cmocka_unit_test(sync_candidates_are_sent_as_recorded),
                 cmocka_unit_test(partial_groups_are_sent_as_recorded),
                 cmocka_unit_test(kept_connections_are_sent_as_recorded),
@@ -646,21 +646,21 @@ int main(void)
                 cmocka_unit_test(the_restart_report_is_sent_as_recorded),
                 cmocka_unit_test(migration_phases_keep_their_numbers),
                 cmocka_unit_test(a_request_to_detach_is_flag_256),
-                cmocka_unit_test(a_penalty_is_said_where_there_is_one),
-                cmocka_unit_test(how_late_things_come_is_said_now_and_then),
-                cmocka_unit_test(copies_are_passed_over_by_who_does_not_know_them),
+                cmocka_unit_test(penalty_is_sent_only_if_set),
+                cmocka_unit_test(delay_report_is_an_optional_field),
+                cmocka_unit_test(replica_reports_are_an_optional_field),
                 cmocka_unit_test(a_packet_cut_anywhere_is_refused),
                 cmocka_unit_test(a_packet_with_any_bit_changed_is_refused),
-                cmocka_unit_test(each_wrong_packet_has_its_name),
-                cmocka_unit_test(equal_keys_of_two_clusters_do_not_open_each_other),
+                cmocka_unit_test(invalid_packets_report_their_cause),
+                cmocka_unit_test(packet_of_another_cluster_is_refused_despite_equal_keys),
                 cmocka_unit_test(the_second_key_is_accepted_and_the_first_used),
                 cmocka_unit_test(no_two_packets_share_a_nonce),
                 cmocka_unit_test(random_packets_are_refused),
                 cmocka_unit_test(a_body_cut_anywhere_is_refused_or_ends_at_a_section),
                 cmocka_unit_test(random_bodies_do_no_harm),
                 cmocka_unit_test(sections_of_a_later_release_are_skipped_unless_required),
-                cmocka_unit_test(values_that_cannot_be_are_refused),
-                cmocka_unit_test(every_refusal_has_a_name_of_its_own),
+                cmocka_unit_test(invalid_values_are_refused),
+                cmocka_unit_test(refusal_names_are_unique),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -192,7 +192,7 @@ static void a_message_crosses_the_line_both_ways(void **state)
 }
 
 /* At 9600 baud a packet takes a quarter of a second. The first one of many leaves whole, then the newest. */
-static void a_newer_packet_replaces_what_has_not_left(void **state)
+static void newer_packet_replaces_an_unsent_one(void **state)
 {
         struct scene *s = scene_new();
         size_t bytes = 0;
@@ -237,7 +237,7 @@ static void noise_is_counted_and_costs_no_packet(void **state)
         scene_free(s);
 }
 
-static void our_own_words_coming_back_are_named(void **state)
+static void echoed_packets_are_reported(void **state)
 {
         struct scene *s = scene_new();
         uint8_t bytes[4096];
@@ -254,7 +254,7 @@ static void our_own_words_coming_back_are_named(void **state)
         scene_free(s);
 }
 
-static void a_line_that_is_pulled_and_plugged_in_again_works_again(void **state)
+static void link_recovers_after_reconnection(void **state)
 {
         struct scene *s = scene_new();
         char path[] = "/tmp/haven-serial-XXXXXX";
@@ -284,7 +284,7 @@ static void a_line_that_is_pulled_and_plugged_in_again_works_again(void **state)
         scene_free(s);
 }
 
-static void a_line_that_another_program_has_is_waited_for(void **state)
+static void link_waits_for_a_locked_device(void **state)
 {
         struct scene *s = scene_new();
         int other = open(s->node[0].serial[0].device, O_RDWR | O_NOCTTY | O_CLOEXEC);
@@ -300,7 +300,7 @@ static void a_line_that_another_program_has_is_waited_for(void **state)
         scene_free(s);
 }
 
-static void what_is_no_line_is_named(void **state)
+static void non_serial_device_is_reported(void **state)
 {
         struct scene *s = scene_new();
 
@@ -356,12 +356,12 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_message_crosses_the_line_both_ways),
-                cmocka_unit_test(a_newer_packet_replaces_what_has_not_left),
+                cmocka_unit_test(newer_packet_replaces_an_unsent_one),
                 cmocka_unit_test(noise_is_counted_and_costs_no_packet),
-                cmocka_unit_test(our_own_words_coming_back_are_named),
-                cmocka_unit_test(a_line_that_is_pulled_and_plugged_in_again_works_again),
-                cmocka_unit_test(a_line_that_another_program_has_is_waited_for),
-                cmocka_unit_test(what_is_no_line_is_named),
+                cmocka_unit_test(echoed_packets_are_reported),
+                cmocka_unit_test(link_recovers_after_reconnection),
+                cmocka_unit_test(link_waits_for_a_locked_device),
+                cmocka_unit_test(non_serial_device_is_reported),
                 cmocka_unit_test(a_stalled_line_is_filled_with_one_packet_at_most),
                 cmocka_unit_test(the_time_of_a_heartbeat_is_not_understated),
         };

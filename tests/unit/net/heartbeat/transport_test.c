@@ -239,7 +239,7 @@ static void a_message_arrives_once_and_proves_every_link(void **state)
 }
 
 /* A core that has much to do turns seldom. What it reads must not grow older from turn to turn, nor a flood hold it. */
-static void what_waits_is_read_in_few_turns(void **state)
+static void queued_packets_are_read_in_batches(void **state)
 {
         enum { WAITING = 24 };
         struct scene *s = scene_new();
@@ -289,7 +289,7 @@ static void forge(const struct scene *s, const char *from, const struct message 
         close(fd);
 }
 
-static void each_wrong_packet_is_refused_by_name(void **state)
+static void invalid_packets_report_their_cause(void **state)
 {
         static const struct {
                 enum packet_result why;
@@ -342,7 +342,7 @@ static void each_wrong_packet_is_refused_by_name(void **state)
 }
 
 /* After `reload` on one node only: the other is alive all the same, and must be known to be. */
-static void what_rides_along_arrives_on_every_link(void **state)
+static void attachment_arrives_on_every_link(void **state)
 {
         struct scene *s = scene_new();
 
@@ -362,7 +362,7 @@ static void what_rides_along_arrives_on_every_link(void **state)
         scene_free(s);
 }
 
-static void a_node_of_another_membership_is_heard(void **state)
+static void packet_of_another_membership_is_received(void **state)
 {
         struct scene *s = scene_new();
         struct message m;
@@ -376,7 +376,7 @@ static void a_node_of_another_membership_is_heard(void **state)
         scene_free(s);
 }
 
-static void another_key_is_named_and_a_changed_one_heard(void **state)
+static void wrong_key_is_reported_and_rotated_key_accepted(void **state)
 {
         struct scene *s = scene_new();
         struct keyring other = {.count = 1};
@@ -400,7 +400,7 @@ static void another_key_is_named_and_a_changed_one_heard(void **state)
 }
 
 /* Before keys are changed: who would fall silent? */
-static void who_seals_with_another_key_is_known(void **state)
+static void sender_with_another_key_is_identified(void **state)
 {
         struct scene *s = scene_new();
         struct keyring other = {.count = 1}, both;
@@ -424,7 +424,7 @@ static void who_seals_with_another_key_is_known(void **state)
         scene_free(s);
 }
 
-static void too_long_a_packet_is_named(void **state)
+static void oversized_packet_is_reported(void **state)
 {
         struct scene *s = scene_new();
         static uint8_t packet[PACKET_MAX + 100] = {'H', 'A', 'V', 'N', PACKET_VERSION};
@@ -439,7 +439,7 @@ static void too_long_a_packet_is_named(void **state)
 }
 
 /* The kernel answers for a daemon that is gone, long before the silence would tell. */
-static void a_dead_daemon_s_kernel_gives_a_hint(void **state)
+static void closed_peer_port_is_reported(void **state)
 {
         struct scene *s = scene_new();
         struct transport_link_stats l;
@@ -488,7 +488,7 @@ static void a_port_in_use_is_waited_for(void **state)
 }
 
 /* Our own sockets share it, and nobody else's: not one that would share, either. */
-static void nobody_shares_our_port(void **state)
+static void port_is_bound_exclusively(void **state)
 {
         struct scene *s = scene_new();
         struct sockaddr_storage sa;
@@ -507,7 +507,7 @@ static void nobody_shares_our_port(void **state)
         scene_free(s);
 }
 
-static void a_long_document_travels(void **state)
+static void long_document_is_delivered(void **state)
 {
         struct scene *s = scene_new();
         static struct message m;
@@ -531,7 +531,7 @@ static bool enter_namespace(void)
         return geteuid() == 0 && unshare(CLONE_NEWNET) == 0 && system("ip link set lo up") == 0;
 }
 
-static void an_address_that_comes_late_is_waited_for(void **state)
+static void link_waits_for_a_missing_address(void **state)
 {
         if (!enter_namespace()) {
                 print_message("needs root for a network namespace\n");
@@ -599,19 +599,19 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_message_arrives_once_and_proves_every_link),
-                cmocka_unit_test(what_waits_is_read_in_few_turns),
-                cmocka_unit_test(each_wrong_packet_is_refused_by_name),
-                cmocka_unit_test(what_rides_along_arrives_on_every_link),
-                cmocka_unit_test(a_node_of_another_membership_is_heard),
-                cmocka_unit_test(another_key_is_named_and_a_changed_one_heard),
-                cmocka_unit_test(who_seals_with_another_key_is_known),
-                cmocka_unit_test(too_long_a_packet_is_named),
-                cmocka_unit_test(a_dead_daemon_s_kernel_gives_a_hint),
+                cmocka_unit_test(queued_packets_are_read_in_batches),
+                cmocka_unit_test(invalid_packets_report_their_cause),
+                cmocka_unit_test(attachment_arrives_on_every_link),
+                cmocka_unit_test(packet_of_another_membership_is_received),
+                cmocka_unit_test(wrong_key_is_reported_and_rotated_key_accepted),
+                cmocka_unit_test(sender_with_another_key_is_identified),
+                cmocka_unit_test(oversized_packet_is_reported),
+                cmocka_unit_test(closed_peer_port_is_reported),
                 cmocka_unit_test(a_port_in_use_is_waited_for),
-                cmocka_unit_test(nobody_shares_our_port),
-                cmocka_unit_test(a_long_document_travels),
+                cmocka_unit_test(port_is_bound_exclusively),
+                cmocka_unit_test(long_document_is_delivered),
                 cmocka_unit_test(a_size_test_neither_adds_nor_loses_a_message),
-                cmocka_unit_test(an_address_that_comes_late_is_waited_for),
+                cmocka_unit_test(link_waits_for_a_missing_address),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -55,7 +55,7 @@ static const struct {
          {{0, 5, 1, UINT32_MAX, WINDOW_NEW}, {0, 5, 1, 0, WINDOW_REPLAYED}}},
 };
 
-static void each_story_ends_as_told(void **state)
+static void packet_sequences_get_the_expected_verdicts(void **state)
 {
         for (size_t i = 0; i < sizeof(story) / sizeof(story[0]); i++) {
                 struct replay_window w = {0};
@@ -71,7 +71,7 @@ static void each_story_ends_as_told(void **state)
 
 int main(void)
 {
-        const struct CMUnitTest tests[] = {cmocka_unit_test(each_story_ends_as_told)};
+        const struct CMUnitTest tests[] = {cmocka_unit_test(packet_sequences_get_the_expected_verdicts)};
 
         return cmocka_run_group_tests(tests, NULL, NULL);
 }

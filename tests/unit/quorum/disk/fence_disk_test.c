@@ -97,7 +97,7 @@ static void wait_for_the_pill(void)
         assert_memory_equal(given().boot, life.boot, PILL_BOOT_ID_SIZE);
 }
 
-static void what_was_taken_is_believed_when_the_watchdog_has_had_its_time(void **state)
+static void acknowledged_pill_succeeds_after_the_watchdog_timeout(void **state)
 {
         char said[256];
 
@@ -111,7 +111,7 @@ static void what_was_taken_is_believed_when_the_watchdog_has_had_its_time(void *
         assert_true(span_between(taken, instant_now()).us >= span_s(1).us);
 }
 
-static void another_boot_is_believed_at_once(void **state)
+static void new_boot_confirms_fencing_at_once(void **state)
 {
         char said[256];
 
@@ -126,7 +126,7 @@ static void another_boot_is_believed_at_once(void **state)
 }
 
 /* What stands there may be of a boot before the one that runs: that it took a pill says nothing of now. */
-static void what_an_earlier_boot_took_is_not_believed(void **state)
+static void acknowledgment_of_an_earlier_boot_is_ignored(void **state)
 {
         char said[256];
 
@@ -136,7 +136,7 @@ static void what_an_earlier_boot_took_is_not_believed(void **state)
 }
 
 /* Its watchdog was lost after the pill was given. */
-static void what_is_taken_without_a_watchdog_proves_nothing(void **state)
+static void acknowledgment_without_a_watchdog_is_insufficient(void **state)
 {
         char said[256];
 
@@ -148,7 +148,7 @@ static void what_is_taken_without_a_watchdog_proves_nothing(void **state)
 }
 
 /* Nor does the first word of a boot that may have run all the time. */
-static void a_boot_that_just_finds_the_disk_is_no_proof(void **state)
+static void first_disk_access_does_not_confirm_fencing(void **state)
 {
         char said[256];
 
@@ -162,7 +162,7 @@ static void a_boot_that_just_finds_the_disk_is_no_proof(void **state)
 }
 
 /* Silence proves nothing. */
-static void what_is_not_taken_is_taken_back(void **state)
+static void unacknowledged_pill_is_withdrawn(void **state)
 {
         char said[256];
 
@@ -172,7 +172,7 @@ static void what_is_not_taken_is_taken_back(void **state)
         assert_int_equal(given().number, 0);
 }
 
-static void without_a_watchdog_none_is_given(void **state)
+static void no_pill_is_written_without_a_watchdog(void **state)
 {
         char said[256];
 
@@ -193,13 +193,13 @@ static void the_area_records_whether_it_bypasses_the_page_cache(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(without_a_watchdog_none_is_given),
-                cmocka_unit_test(what_was_taken_is_believed_when_the_watchdog_has_had_its_time),
-                cmocka_unit_test(what_is_not_taken_is_taken_back),
-                cmocka_unit_test(another_boot_is_believed_at_once),
-                cmocka_unit_test(what_an_earlier_boot_took_is_not_believed),
-                cmocka_unit_test(what_is_taken_without_a_watchdog_proves_nothing),
-                cmocka_unit_test(a_boot_that_just_finds_the_disk_is_no_proof),
+                cmocka_unit_test(no_pill_is_written_without_a_watchdog),
+                cmocka_unit_test(acknowledged_pill_succeeds_after_the_watchdog_timeout),
+                cmocka_unit_test(unacknowledged_pill_is_withdrawn),
+                cmocka_unit_test(new_boot_confirms_fencing_at_once),
+                cmocka_unit_test(acknowledgment_of_an_earlier_boot_is_ignored),
+                cmocka_unit_test(acknowledgment_without_a_watchdog_is_insufficient),
+                cmocka_unit_test(first_disk_access_does_not_confirm_fencing),
                 cmocka_unit_test(the_area_records_whether_it_bypasses_the_page_cache),
         };
 

@@ -41,7 +41,7 @@ static enum disk_decode_result decode(const uint8_t *from, size_t n, struct disk
         return disk_record_decode(from, n, uuid, 1, &keys, r);
 }
 
-static void what_is_written_reads_back(void **state)
+static void record_round_trips(void **state)
 {
         static const size_t sizes[] = {
                 0, 1, 300, DISK_BLOCK_SIZE - DISK_RECORD_HEADER_SIZE, DISK_BLOCK_SIZE, DOCUMENT_BYTES_MAX};
@@ -64,7 +64,7 @@ static void what_is_written_reads_back(void **state)
         }
 }
 
-static void one_bit_changed_anywhere_is_seen(void **state)
+static void any_changed_bit_is_detected(void **state)
 {
         struct disk_record r = sample(5000), back;
         size_t n = disk_record_encode(&r, uuid, &keys, bytes);
@@ -101,7 +101,7 @@ static void each_refusal_has_its_reason(void **state)
         assert_int_equal(decode(bytes, n, &back), DISK_BAD_VALUE);
 }
 
-static void a_torn_write_leaves_the_one_before(void **state)
+static void torn_write_keeps_the_previous_record(void **state)
 {
         struct disk_record r = sample(6000), back;
         const uint8_t *both[2] = {bytes, other};
@@ -128,7 +128,7 @@ static void a_torn_write_leaves_the_one_before(void **state)
 }
 
 /* What one release writes the next has to read: the area outlives every upgrade. */
-static void the_bytes_are_those_of_the_golden_file(void **state)
+static void encoding_matches_the_golden_file(void **state)
 {
         struct disk_record r = sample(3), back;
         struct disk_header h = {.cluster = "shop", .node_count = 2, .made = 1795000000}, header;
@@ -151,7 +151,7 @@ static void the_bytes_are_those_of_the_golden_file(void **state)
         assert_int_equal(decode(golden, DISK_BLOCK_SIZE, &back), DISK_OK);
 }
 
-static void a_header_is_refused_by_name(void **state)
+static void invalid_header_reports_its_cause(void **state)
 {
         struct disk_header h = {.cluster = "shop", .node_count = 2}, back;
 
@@ -167,7 +167,7 @@ static void a_header_is_refused_by_name(void **state)
         assert_int_equal(disk_header_decode(bytes, &back), DISK_BAD_VALUE);
 }
 
-static void mail_reads_back_whole_or_not_at_all(void **state)
+static void message_is_read_completely_or_not_at_all(void **state)
 {
         static uint8_t mail[DISK_MESSAGE_SIZE], packet[DISK_MESSAGE_PAYLOAD_MAX];
         const uint8_t *got;
@@ -199,13 +199,13 @@ static void areas_do_not_overlap(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_written_reads_back),
-                cmocka_unit_test(one_bit_changed_anywhere_is_seen),
+                cmocka_unit_test(record_round_trips),
+                cmocka_unit_test(any_changed_bit_is_detected),
                 cmocka_unit_test(each_refusal_has_its_reason),
-                cmocka_unit_test(a_torn_write_leaves_the_one_before),
-                cmocka_unit_test(the_bytes_are_those_of_the_golden_file),
-                cmocka_unit_test(a_header_is_refused_by_name),
-                cmocka_unit_test(mail_reads_back_whole_or_not_at_all),
+                cmocka_unit_test(torn_write_keeps_the_previous_record),
+                cmocka_unit_test(encoding_matches_the_golden_file),
+                cmocka_unit_test(invalid_header_reports_its_cause),
+                cmocka_unit_test(message_is_read_completely_or_not_at_all),
                 cmocka_unit_test(areas_do_not_overlap),
         };
         return cmocka_run_group_tests(tests, set_keys, NULL);

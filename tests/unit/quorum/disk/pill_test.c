@@ -48,7 +48,7 @@ static enum disk_decode_result life_is(uint8_t node, const uint8_t *of, const st
         return pill_status_decode(block, of, node, with, &l);
 }
 
-static void what_is_written_reads_back(void **state)
+static void pill_round_trips(void **state)
 {
         struct pill_node_status l = sample_life(), life;
         struct pill_table p = sample_pills(), pills;
@@ -70,7 +70,7 @@ static void what_is_written_reads_back(void **state)
         }
 }
 
-static void what_is_not_ours_resets_nobody(void **state)
+static void foreign_pill_is_refused(void **state)
 {
         struct pill_node_status l = sample_life();
         struct pill_table pills;
@@ -93,7 +93,7 @@ static void what_is_not_ours_resets_nobody(void **state)
         assert_int_equal(life_is(2, uuid, &keys), DISK_NEWER_FORMAT);
 }
 
-static void they_have_places_of_their_own(void **state)
+static void pill_blocks_do_not_overlap(void **state)
 {
         for (uint8_t i = 0; i < DISK_NODES_MAX; i++) {
                 assert_true(pill_status_offset(i) >= disk_record_offset(i, 1) + DISK_RECORD_SIZE);
@@ -119,7 +119,7 @@ static void compare_golden(const char *name)
         assert_memory_equal(file, block, sizeof(file));
 }
 
-static void the_bytes_are_those_of_before(void **state)
+static void encoding_is_unchanged(void **state)
 {
         struct pill_node_status l = sample_life();
         struct pill_table p = sample_pills();
@@ -133,10 +133,10 @@ static void the_bytes_are_those_of_before(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_is_written_reads_back),
-                cmocka_unit_test(what_is_not_ours_resets_nobody),
-                cmocka_unit_test(they_have_places_of_their_own),
-                cmocka_unit_test(the_bytes_are_those_of_before),
+                cmocka_unit_test(pill_round_trips),
+                cmocka_unit_test(foreign_pill_is_refused),
+                cmocka_unit_test(pill_blocks_do_not_overlap),
+                cmocka_unit_test(encoding_is_unchanged),
         };
 
         return cmocka_run_group_tests(tests, set_keys, NULL);

@@ -129,7 +129,7 @@ static void a_longer_promise_is_in_the_record(void **state)
         assert_true(a.granted && a.lease_remaining.us <= 0);
 }
 
-static void a_vote_is_as_old_as_the_disk_was_seen_unchanged(void **state)
+static void vote_age_counts_from_the_last_observed_change(void **state)
 {
         ask(0, question(ARBITER_PROBE, 0));
         now.us += 300000;
@@ -161,7 +161,7 @@ static void a_vote_is_as_old_as_the_disk_was_seen_unchanged(void **state)
         assert_int_equal(a.age.us, 0); /* but now it has */
 }
 
-static void a_leader_that_renews_is_let_be(void **state)
+static void renewing_leader_is_not_replaced(void **state)
 {
         ask(1, question(ARBITER_PROBE, 0));
         assert_true(ask(0, question(ARBITER_RENEW, 3)).granted);
@@ -175,7 +175,7 @@ static void a_leader_that_renews_is_let_be(void **state)
         assert_false(ask(0, question(ARBITER_RENEW, 3)).granted);
 }
 
-static void a_renewal_counts_from_before_the_write_and_not_unread(void **state)
+static void renewal_counts_from_before_the_write_and_needs_a_read(void **state)
 {
         struct arbiter_reply a;
         struct voter_result r = {0};
@@ -200,7 +200,7 @@ static void a_renewal_counts_from_before_the_write_and_not_unread(void **state)
 }
 
 /* The cluster's key is being changed. */
-static void what_a_key_that_goes_has_sealed_is_written_again_as_it_was(void **state)
+static void record_is_rewritten_unchanged_after_key_rotation(void **state)
 {
         struct arbiter_reply a;
         instant asked;
@@ -256,7 +256,7 @@ static void the_newest_document_is_kept_and_handed_over(void **state)
         assert_true(operations[0].record.document_n > 0);
 }
 
-static void a_new_life_goes_on_from_its_own_record(void **state)
+static void restarted_voter_continues_from_its_record(void **state)
 {
         struct arbiter_reply a = {0};
         instant asked;
@@ -304,7 +304,7 @@ static void nothing_is_concluded_from_a_failure(void **state)
         assert_false(voters[0].usable);
 }
 
-static void a_clone_is_found_out(void **state)
+static void cloned_node_is_detected(void **state)
 {
         struct arbiter_reply a;
         struct arbiter_request q = question(ARBITER_PROBE, 3);
@@ -418,14 +418,14 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup(one_candidate_of_a_term_wins, begin_all),
                 cmocka_unit_test_setup(a_longer_promise_is_in_the_record, begin_all),
-                cmocka_unit_test_setup(a_vote_is_as_old_as_the_disk_was_seen_unchanged, begin_all),
-                cmocka_unit_test_setup(a_leader_that_renews_is_let_be, begin_all),
-                cmocka_unit_test_setup(a_renewal_counts_from_before_the_write_and_not_unread, begin_all),
-                cmocka_unit_test_setup(what_a_key_that_goes_has_sealed_is_written_again_as_it_was, begin_all),
+                cmocka_unit_test_setup(vote_age_counts_from_the_last_observed_change, begin_all),
+                cmocka_unit_test_setup(renewing_leader_is_not_replaced, begin_all),
+                cmocka_unit_test_setup(renewal_counts_from_before_the_write_and_needs_a_read, begin_all),
+                cmocka_unit_test_setup(record_is_rewritten_unchanged_after_key_rotation, begin_all),
                 cmocka_unit_test_setup(the_newest_document_is_kept_and_handed_over, begin_all),
-                cmocka_unit_test_setup(a_new_life_goes_on_from_its_own_record, begin_all),
+                cmocka_unit_test_setup(restarted_voter_continues_from_its_record, begin_all),
                 cmocka_unit_test_setup(nothing_is_concluded_from_a_failure, begin_all),
-                cmocka_unit_test_setup(a_clone_is_found_out, begin_all),
+                cmocka_unit_test_setup(cloned_node_is_detected, begin_all),
                 cmocka_unit_test(promises_hold_in_every_order),
         };
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -168,7 +168,7 @@ static void fence_beta(struct bench *b, const char *fences)
         assert_true(b->told);
 }
 
-static void off_is_confirmed_by_a_query_and_then_it_is_switched_on(void **state)
+static void power_off_is_confirmed_before_power_on(void **state)
 {
         struct bench *b = *state;
 
@@ -179,7 +179,7 @@ static void off_is_confirmed_by_a_query_and_then_it_is_switched_on(void **state)
         assert_string_equal(fencer_get_outcome_text(b->fencer, 1), "powered off and on again");
 }
 
-static void with_action_off_it_stays_off(void **state)
+static void action_off_leaves_the_node_off(void **state)
 {
         struct bench *b = *state;
 
@@ -188,7 +188,7 @@ static void with_action_off_it_stays_off(void **state)
         assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\n");
 }
 
-static void all_that_it_is_to_know_comes_by_standard_input(void **state)
+static void parameters_are_passed_on_standard_input(void **state)
 {
         struct bench *b = *state;
 
@@ -216,7 +216,7 @@ static void a_password_reaches_the_agent_as_it_is(void **state)
                                                        "nodename=beta\npassword=\"\"quoted\"\"\n");
 }
 
-static void off_is_not_believed_while_the_status_says_on(void **state)
+static void fencing_fails_while_the_status_is_on(void **state)
 {
         struct bench *b = *state;
 
@@ -227,7 +227,7 @@ static void off_is_not_believed_while_the_status_says_on(void **state)
                 "fence bmc: the action 'off' succeeded, but the status query still reports 'on', so the node might still be running");
 }
 
-static void nor_while_its_status_cannot_be_had(void **state)
+static void fencing_fails_while_the_status_is_unknown(void **state)
 {
         struct bench *b = *state;
 
@@ -287,7 +287,7 @@ static void a_failed_level_does_not_boot_a_node_that_must_stay_off(void **state)
         assert_string_equal(fencer_get_outcome_text(b->fencer, 1), "device left off");
 }
 
-static void an_agent_that_does_not_answer_is_ended_and_has_failed(void **state)
+static void hanging_agent_is_killed_and_fails(void **state)
 {
         struct bench *b = *state;
 
@@ -296,7 +296,7 @@ static void an_agent_that_does_not_answer_is_ended_and_has_failed(void **state)
         assert_string_equal(b->text, "fence bmc: the agent timed out after 1s");
 }
 
-static void an_agent_that_is_not_there_has_failed(void **state)
+static void missing_agent_fails(void **state)
 {
         struct bench *b = *state;
 
@@ -325,7 +325,7 @@ static void a_node_without_a_device_cannot_be_switched(void **state)
         config_free(c);
 }
 
-static void a_fencer_can_be_ended_in_the_middle(void **state)
+static void fencer_can_be_freed_during_an_operation(void **state)
 {
         struct bench *b = *state;
         struct config *c = config_of(b, "fence bmc { agent = @/one  node = beta  option = \"slow=1\" }\n");
@@ -463,24 +463,24 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         const struct CMUnitTest tests[] = {
-                TEST(off_is_confirmed_by_a_query_and_then_it_is_switched_on),
-                TEST(with_action_off_it_stays_off),
+                TEST(power_off_is_confirmed_before_power_on),
+                TEST(action_off_leaves_the_node_off),
                 TEST(only_a_device_that_lists_the_node_is_used),
                 TEST(a_level_switches_nothing_unless_every_plug_is_listed),
                 TEST(a_failed_list_is_reported),
-                TEST(all_that_it_is_to_know_comes_by_standard_input),
+                TEST(parameters_are_passed_on_standard_input),
                 TEST(a_password_reaches_the_agent_as_it_is),
-                TEST(off_is_not_believed_while_the_status_says_on),
-                TEST(nor_while_its_status_cannot_be_had),
+                TEST(fencing_fails_while_the_status_is_on),
+                TEST(fencing_fails_while_the_status_is_unknown),
                 TEST(the_next_level_is_tried_when_one_failed),
                 TEST(all_devices_of_a_level_must_be_off),
                 TEST(an_outlet_of_a_failed_level_is_switched_on_again),
                 TEST(a_failed_level_does_not_boot_a_node_that_must_stay_off),
-                TEST(an_agent_that_does_not_answer_is_ended_and_has_failed),
-                TEST(an_agent_that_is_not_there_has_failed),
+                TEST(hanging_agent_is_killed_and_fails),
+                TEST(missing_agent_fails),
                 TEST(a_password_that_others_may_read_is_refused),
                 TEST(a_node_without_a_device_cannot_be_switched),
-                TEST(a_fencer_can_be_ended_in_the_middle),
+                TEST(fencer_can_be_freed_during_an_operation),
                 TEST(a_real_agent_is_understood),
                 TEST(only_metadata_with_a_reboot_action_describes_a_power_switch),
                 TEST(storage_fencing_is_not_undone),

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-static void what_closing_does_is_known_of_each_kind_of_driver(void **state)
+static void close_behavior_is_known_for_each_driver(void **state)
 {
         const struct {
                 struct watchdog_info info;
@@ -34,7 +34,7 @@ static void what_closing_does_is_known_of_each_kind_of_driver(void **state)
 }
 
 /* Fed at 0, its last holder killed just before it bites: fed once more. */
-static void a_killed_havend_is_counted_in(void **state)
+static void timeout_allows_for_a_killed_havend(void **state)
 {
         assert_int_equal(watchdog_max_reset_delay(10).us, 20000000);
 }
@@ -42,8 +42,8 @@ static void a_killed_havend_is_counted_in(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(what_closing_does_is_known_of_each_kind_of_driver),
-                cmocka_unit_test(a_killed_havend_is_counted_in),
+                cmocka_unit_test(close_behavior_is_known_for_each_driver),
+                cmocka_unit_test(timeout_allows_for_a_killed_havend),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,7 +13,7 @@
         "<?xml version=\"1.0\"?><!DOCTYPE resource-agent SYSTEM \"ra-api-1.dtd\"><resource-agent "           \
         "name=\"a\">"
 
-static void it_becomes_json(void **state)
+static void metadata_is_converted_to_json(void **state)
 {
         static const struct {
                 const char *xml, *json;
@@ -55,7 +55,7 @@ static void it_becomes_json(void **state)
         }
 }
 
-static void what_is_none_is_refused_with_a_reason(void **state)
+static void invalid_metadata_is_refused_with_a_reason(void **state)
 {
         static const char *const row[] = {
                 "",
@@ -75,7 +75,7 @@ static void what_is_none_is_refused_with_a_reason(void **state)
 }
 
 /* Elements where no agent has them must not write to what is not there. */
-static void strange_places_do_no_harm(void **state)
+static void misplaced_elements_are_harmless(void **state)
 {
         const char *xml =
                 "<resource-agent><content type='a'/><option value='b'/><longdesc><shortdesc>c</shortdesc>"
@@ -91,9 +91,9 @@ static void strange_places_do_no_harm(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(it_becomes_json),
-                cmocka_unit_test(what_is_none_is_refused_with_a_reason),
-                cmocka_unit_test(strange_places_do_no_harm),
+                cmocka_unit_test(metadata_is_converted_to_json),
+                cmocka_unit_test(invalid_metadata_is_refused_with_a_reason),
+                cmocka_unit_test(misplaced_elements_are_harmless),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

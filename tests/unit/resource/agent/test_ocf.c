@@ -56,7 +56,7 @@ static void has(const char *text, const char *part)
                 fail_msg("\"%s\" is not in: %s", part, text ? text : "nothing");
 }
 
-static void an_agent_finds_all_that_it_may_ask_for(void **state)
+static void agent_receives_the_complete_environment(void **state)
 {
         static struct stage s;
 
@@ -90,7 +90,7 @@ static void an_agent_finds_all_that_it_may_ask_for(void **state)
 }
 
 /* By what its look answers: whether what an earlier core left is taken over, started, or stopped first. */
-static void what_runs_is_found_by_the_exit_status(void **state)
+static void probe_uses_the_exit_status(void **state)
 {
         static const struct {
                 const char *code, *log;
@@ -118,7 +118,7 @@ static void what_runs_is_found_by_the_exit_status(void **state)
 }
 
 /* And what the agent gave as its reason is what people are told. */
-static void a_start_is_not_tried_again_where_it_cannot_help(void **state)
+static void permanent_start_error_is_not_retried(void **state)
 {
         static const struct {
                 const char *code, *why;
@@ -147,7 +147,7 @@ static void a_start_is_not_tried_again_where_it_cannot_help(void **state)
         }
 }
 
-static void a_failure_is_mended_and_degraded_is_told_once(void **state)
+static void failure_is_recovered_and_degradation_reported_once(void **state)
 {
         static struct stage s;
 
@@ -170,7 +170,7 @@ static void a_failure_is_mended_and_degraded_is_told_once(void **state)
         stage_done(&s);
 }
 
-static void a_server_that_keeps_the_output_open_holds_nothing_up(void **state)
+static void inherited_output_does_not_delay_an_action(void **state)
 {
         static struct stage s;
 
@@ -187,7 +187,7 @@ static void a_server_that_keeps_the_output_open_holds_nothing_up(void **state)
         stage_done(&s);
 }
 
-static void what_an_agent_says_still_runs_is_not_stopped(void **state)
+static void stop_fails_while_the_agent_reports_running(void **state)
 {
         static struct stage s;
 
@@ -206,7 +206,7 @@ static void what_an_agent_says_still_runs_is_not_stopped(void **state)
         stage_done(&s);
 }
 
-static void a_stop_of_what_nobody_has_seen_asks_first(void **state)
+static void unprobed_resource_is_probed_before_stop(void **state)
 {
         static struct stage s;
 
@@ -219,7 +219,7 @@ static void a_stop_of_what_nobody_has_seen_asks_first(void **state)
         stage_done(&s);
 }
 
-static void without_its_agent_nothing_is_said_to_have_stopped(void **state)
+static void stop_is_not_confirmed_without_the_agent(void **state)
 {
         static struct stage s;
 
@@ -246,7 +246,7 @@ static void without_its_agent_nothing_is_said_to_have_stopped(void **state)
 }
 
 /* The exit statuses 2 to 6 of a stop say that the agent cannot work here, which ends nothing that runs. */
-static void a_refused_stop_counts_only_for_what_cannot_have_run(void **state)
+static void refused_stop_succeeds_only_if_never_started(void **state)
 {
         static const struct {
                 const char *monitor, *stop;
@@ -392,15 +392,15 @@ static void a_failed_reload_is_recovered_with_the_new_parameters(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_teardown(an_agent_finds_all_that_it_may_ask_for, stage_clear),
-                cmocka_unit_test_teardown(what_runs_is_found_by_the_exit_status, stage_clear),
-                cmocka_unit_test_teardown(a_start_is_not_tried_again_where_it_cannot_help, stage_clear),
-                cmocka_unit_test_teardown(a_failure_is_mended_and_degraded_is_told_once, stage_clear),
-                cmocka_unit_test_teardown(a_server_that_keeps_the_output_open_holds_nothing_up, stage_clear),
-                cmocka_unit_test_teardown(what_an_agent_says_still_runs_is_not_stopped, stage_clear),
-                cmocka_unit_test_teardown(a_stop_of_what_nobody_has_seen_asks_first, stage_clear),
-                cmocka_unit_test_teardown(without_its_agent_nothing_is_said_to_have_stopped, stage_clear),
-                cmocka_unit_test_teardown(a_refused_stop_counts_only_for_what_cannot_have_run, stage_clear),
+                cmocka_unit_test_teardown(agent_receives_the_complete_environment, stage_clear),
+                cmocka_unit_test_teardown(probe_uses_the_exit_status, stage_clear),
+                cmocka_unit_test_teardown(permanent_start_error_is_not_retried, stage_clear),
+                cmocka_unit_test_teardown(failure_is_recovered_and_degradation_reported_once, stage_clear),
+                cmocka_unit_test_teardown(inherited_output_does_not_delay_an_action, stage_clear),
+                cmocka_unit_test_teardown(stop_fails_while_the_agent_reports_running, stage_clear),
+                cmocka_unit_test_teardown(unprobed_resource_is_probed_before_stop, stage_clear),
+                cmocka_unit_test_teardown(stop_is_not_confirmed_without_the_agent, stage_clear),
+                cmocka_unit_test_teardown(refused_stop_succeeds_only_if_never_started, stage_clear),
                 cmocka_unit_test_teardown(the_next_core_knows_that_the_resource_was_started, stage_clear),
                 cmocka_unit_test_teardown(the_first_action_gets_the_recommended_timeout, stage_clear),
                 cmocka_unit_test_teardown(a_reloadable_parameter_restarts_nothing, stage_clear),

@@ -100,7 +100,7 @@ static void test_an_unchecked_server_is_used_only_if_no_other_is_left(void **sta
         assert_table(at(2), "1:0 2:4 3:4");
 }
 
-static void test_who_is_down_goes_and_comes_back(void **state)
+static void test_failed_server_is_removed_and_restored(void **state)
 {
         farm = farm_new(&plan);
         assert_true(farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1)));
@@ -123,7 +123,7 @@ static void test_quiescent_servers_stay_with_no_weight(void **state)
         assert_table(at(2), "1:4 2:0 3:4");
 }
 
-static void test_by_udp_a_dead_server_never_stays_but_where_nobody_is_remembered(void **state)
+static void test_failed_udp_server_stays_only_without_connection_state(void **state)
 {
         const struct virtual_service before = service.service;
 
@@ -140,7 +140,7 @@ static void test_by_udp_a_dead_server_never_stays_but_where_nobody_is_remembered
         service.service = before;
 }
 
-static void test_the_fallback_serves_when_nobody_works(void **state)
+static void test_fallback_serves_when_all_servers_fail(void **state)
 {
         service.has_fallback = true;
         farm = farm_new(&plan);
@@ -172,7 +172,7 @@ static void test_quorum_has_hysteresis(void **state)
         assert_table(at(2), "1:4 2:4 3:4");
 }
 
-static void test_without_a_fallback_whoever_is_left_serves(void **state)
+static void test_remaining_servers_serve_without_a_fallback(void **state)
 {
         service.quorum = service.quorum_down = 3;
         farm = farm_new(&plan);
@@ -268,7 +268,7 @@ static void test_one_check_of_several_is_enough_to_be_down(void **state)
         assert_table(at(3), "1:4 2:4 3:4");
 }
 
-static void test_who_is_always_on_and_who_never(void **state)
+static void test_forced_server_states_are_kept(void **state)
 {
         servers[0].use = USE_ALWAYS;
         servers[1].use = USE_NEVER;
@@ -282,7 +282,7 @@ static void test_who_is_always_on_and_who_never(void **state)
 
 /* ldirectord's files have their servers proven before they are used; a table that is taken over has proven
  * ones. */
-static void test_who_stands_in_the_table_already_is_used_until_a_check_says_otherwise(void **state)
+static void test_adopted_server_is_used_until_a_check_fails(void **state)
 {
         struct lb_table found = {0};
         const struct virtual_service *twin;
@@ -312,7 +312,7 @@ static void test_who_stands_in_the_table_already_is_used_until_a_check_says_othe
         lb_table_free(&found);
 }
 
-static void test_a_check_s_answer_is_the_weight_and_no_failure(void **state)
+static void test_check_result_sets_the_weight_without_failure(void **state)
 {
         farm = farm_new(&plan);
         assert_non_null(farm);
@@ -335,19 +335,19 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
         const struct CMUnitTest tests[] = {
                 TEST(test_an_unchecked_server_is_used_only_if_no_other_is_left),
-                TEST(test_who_is_down_goes_and_comes_back),
+                TEST(test_failed_server_is_removed_and_restored),
                 TEST(test_quiescent_servers_stay_with_no_weight),
-                TEST(test_by_udp_a_dead_server_never_stays_but_where_nobody_is_remembered),
-                TEST(test_the_fallback_serves_when_nobody_works),
+                TEST(test_failed_udp_server_stays_only_without_connection_state),
+                TEST(test_fallback_serves_when_all_servers_fail),
                 TEST(test_quorum_has_hysteresis),
-                TEST(test_without_a_fallback_whoever_is_left_serves),
+                TEST(test_remaining_servers_serve_without_a_fallback),
                 TEST(test_a_server_that_comes_back_starts_slowly),
                 TEST(test_a_drained_server_gets_nothing_new_until_it_is_undrained),
                 TEST(test_a_server_of_many_services_is_drained_in_each_of_them),
                 TEST(test_one_check_of_several_is_enough_to_be_down),
-                TEST(test_who_is_always_on_and_who_never),
-                TEST(test_who_stands_in_the_table_already_is_used_until_a_check_says_otherwise),
-                TEST(test_a_check_s_answer_is_the_weight_and_no_failure),
+                TEST(test_forced_server_states_are_kept),
+                TEST(test_adopted_server_is_used_until_a_check_fails),
+                TEST(test_check_result_sets_the_weight_without_failure),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

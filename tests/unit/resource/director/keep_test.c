@@ -46,7 +46,7 @@ static void assert_kept(const struct drain_list *d)
         director_drains_free(&kept);
 }
 
-static void test_the_last_word_on_a_server_counts(void **state)
+static void test_latest_drain_entry_wins(void **state)
 {
         struct drain_list d = {0};
 
@@ -84,7 +84,7 @@ static void test_one_port_of_a_drained_address_stays_undrained(void **state)
         director_drains_free(&d);
 }
 
-static void test_its_file_does_not_grow_for_ever(void **state)
+static void test_drain_file_size_is_bounded(void **state)
 {
         struct drain_list d = {0};
 
@@ -100,7 +100,7 @@ static void test_its_file_does_not_grow_for_ever(void **state)
         director_drains_free(&d);
 }
 
-static void test_many_are_kept(void **state)
+static void test_many_drains_are_saved(void **state)
 {
         struct drain_list d = {0};
         char text[32];
@@ -115,7 +115,7 @@ static void test_many_are_kept(void **state)
         director_drains_free(&d);
 }
 
-static void test_what_cannot_be_read_is_passed_over(void **state)
+static void test_invalid_lines_are_skipped(void **state)
 {
         struct drain_list kept;
         FILE *file = fopen(path, "w");
@@ -158,11 +158,11 @@ static int end(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_the_last_word_on_a_server_counts),
+                cmocka_unit_test(test_latest_drain_entry_wins),
                 cmocka_unit_test(test_one_port_of_a_drained_address_stays_undrained),
-                cmocka_unit_test(test_its_file_does_not_grow_for_ever),
-                cmocka_unit_test(test_many_are_kept),
-                cmocka_unit_test(test_what_cannot_be_read_is_passed_over),
+                cmocka_unit_test(test_drain_file_size_is_bounded),
+                cmocka_unit_test(test_many_drains_are_saved),
+                cmocka_unit_test(test_invalid_lines_are_skipped),
                 cmocka_unit_test(test_services_are_read_as_they_were_written),
         };
 

@@ -139,7 +139,7 @@ static size_t lines_of(const char *text)
         return n;
 }
 
-static void test_what_is_made_is_what_is_read_and_what_ipvsadm_sees(void **state)
+static void test_table_reads_back_and_matches_ipvsadm(void **state)
 {
         unsigned seed = 7;
 
@@ -164,7 +164,7 @@ static void test_what_is_made_is_what_is_read_and_what_ipvsadm_sees(void **state
         }
 }
 
-static void test_what_others_made_is_left_alone(void **state)
+static void test_foreign_services_are_preserved(void **state)
 {
         unsigned seed = 11;
         struct lb_table wanted, empty = {0}, actual;
@@ -199,7 +199,7 @@ static void note_refusal(void *user, const struct lb_change *c, int error)
         ipvs_explain_error(c, error, r->why[r->count++]);
 }
 
-static void test_what_is_refused_does_not_keep_the_rest_from_being_made(void **state)
+static void test_refused_change_does_not_block_the_others(void **state)
 {
         struct virtual_service odd = {.key = {.family = AF_INET, .mark = 1}, .scheduler = "nonsense"},
                                good = odd;
@@ -232,7 +232,7 @@ static void test_what_is_refused_does_not_keep_the_rest_from_being_made(void **s
         free(good.server);
 }
 
-static void test_the_sync_daemons(void **state)
+static void test_sync_daemons_start_and_stop(void **state)
 {
         struct sync_daemon d[2], master = {.interface = "lo", .id = 7}, backup = {.interface = "lo", .id = 9};
         struct sync_daemon nowhere = {.interface = "nowhere", .id = 1};
@@ -256,7 +256,7 @@ static void test_the_sync_daemons(void **state)
         assert_int_equal(ipvs_stop_sync_daemon(&kernel, SYNC_BACKUP), -ESRCH);
 }
 
-static void test_timeouts_and_what_the_kernel_is(void **state)
+static void test_timeouts_and_kernel_info_are_read(void **state)
 {
         struct ipvs_timeouts before, after, some = {.tcp_s = 777};
         struct ipvs_info info;
@@ -369,11 +369,11 @@ static int end(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_what_is_made_is_what_is_read_and_what_ipvsadm_sees),
-                cmocka_unit_test(test_what_others_made_is_left_alone),
-                cmocka_unit_test(test_what_is_refused_does_not_keep_the_rest_from_being_made),
-                cmocka_unit_test(test_the_sync_daemons),
-                cmocka_unit_test(test_timeouts_and_what_the_kernel_is),
+                cmocka_unit_test(test_table_reads_back_and_matches_ipvsadm),
+                cmocka_unit_test(test_foreign_services_are_preserved),
+                cmocka_unit_test(test_refused_change_does_not_block_the_others),
+                cmocka_unit_test(test_sync_daemons_start_and_stop),
+                cmocka_unit_test(test_timeouts_and_kernel_info_are_read),
                 cmocka_unit_test(test_a_thousand_services_of_ten_servers),
         };
 

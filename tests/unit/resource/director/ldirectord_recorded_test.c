@@ -317,7 +317,7 @@ static bool compare(const char *name, const json_t *recorded)
         return same;
 }
 
-static void test_every_file_comes_to_what_ldirectord_made_of_it(void **state)
+static void test_files_match_the_recorded_ldirectord_results(void **state)
 {
         json_error_t error;
         json_t *recorded = json_load_file(RECORDED "/recorded.json", 0, &error);
@@ -338,7 +338,7 @@ static void test_every_file_comes_to_what_ldirectord_made_of_it(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_every_file_comes_to_what_ldirectord_made_of_it),
+                cmocka_unit_test(test_files_match_the_recorded_ldirectord_results),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

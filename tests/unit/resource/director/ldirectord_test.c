@@ -48,7 +48,7 @@ static int done(void **state)
         return 0;
 }
 
-static void test_what_is_not_said_is_as_with_ldirectord(void **state)
+static void test_defaults_match_ldirectord(void **state)
 {
         const struct ldirectord_service *s = only(V R);
 
@@ -68,7 +68,7 @@ static void test_what_is_not_said_is_as_with_ldirectord(void **state)
         assert_int_equal(s->server[0].forward, FORWARD_DIRECT);
 }
 
-static void test_the_two_time_limits_stand_in_for_each_other(void **state)
+static void test_timeouts_default_to_each_other(void **state)
 {
         static const struct {
                 const char *text;
@@ -139,7 +139,7 @@ static void test_servers(void **state)
         assert_int_equal(s->server[0].upper, 0);
 }
 
-static void test_what_the_file_says_is_for_all_services(void **state)
+static void test_global_settings_apply_to_all_services(void **state)
 {
         const struct ldirectord_service *s =
                 only("quiescent=yes\nfallback=127.0.0.1:80\nfailurecount=3\n" V R
@@ -156,7 +156,7 @@ static void test_what_the_file_says_is_for_all_services(void **state)
         assert_int_equal(s->persistent, 600);
 }
 
-static void test_whoever_execute_names_goes_along_once(void **state)
+static void test_execute_entries_are_deduplicated(void **state)
 {
         only("execute=mail\nexecute=news\nexecute=mail\n" V R);
         assert_int_equal(file.execute_count, 2);
@@ -175,7 +175,7 @@ static void test_ftp_is_logged_into_as_anonymous(void **state)
         assert_string_equal(s->passwd, "secret");
 }
 
-static void test_tcp_and_udp_twins_are_two(void **state)
+static void test_tcp_and_udp_services_are_distinct(void **state)
 {
         struct ldirectord_error mistake;
 
@@ -185,7 +185,7 @@ static void test_tcp_and_udp_twins_are_two(void **state)
         assert_int_equal(file.service_count, 2);
 }
 
-static void test_of_many_services_the_one_that_stands_there_twice_is_found(void **state)
+static void test_duplicate_service_is_found_among_many(void **state)
 {
         enum { MANY = 3000 };
         static char text[MANY * 100];
@@ -210,7 +210,7 @@ static void test_of_many_services_the_one_that_stands_there_twice_is_found(void 
         assert_int_equal(mistake.line, MANY + 1);
 }
 
-static void test_what_the_original_refuses_is_refused(void **state)
+static void test_files_that_ldirectord_refuses_are_refused(void **state)
 {
         static const struct {
                 const char *text;
@@ -267,7 +267,7 @@ static void test_what_the_original_refuses_is_refused(void **state)
         }
 }
 
-static void test_names_of_ports_wait_for_the_protocol(void **state)
+static void test_port_names_are_resolved_after_the_protocol(void **state)
 {
         const struct ldirectord_service *s = only(
                 "virtual=192.0.2.1:domain\n    real=192.0.2.2:domain masq\n    fallback=192.0.2.3:domain\n"
@@ -279,7 +279,7 @@ static void test_names_of_ports_wait_for_the_protocol(void **state)
         assert_int_equal(only("virtual=3\n    real=192.0.2.2:domain masq\n")->server[0].port, 53);
 }
 
-static void test_words_are_found_in_what_is_around_them(void **state)
+static void test_values_are_extracted_from_surrounding_text(void **state)
 {
         const struct ldirectord_service *s =
                 only(V "    real=192.0.2.2:80 gate -w 3\n    real=192.0.2.3:80 gate weight 4 \"x\", "
@@ -299,7 +299,7 @@ static void test_words_are_found_in_what_is_around_them(void **state)
         assert_string_equal(s->common.smtp, "mail.lan");
 }
 
-static void test_what_may_be_left_out_may_be_empty(void **state)
+static void test_optional_values_may_be_empty(void **state)
 {
         const struct ldirectord_service *s =
                 only("callback=\"\"\nfallbackcommand=\"\"\nemailalertstatus=\nlogfile=\"\"\n" V R
@@ -325,7 +325,7 @@ static void hear(void *user, int line, const char *text)
         snprintf(h->last, sizeof(h->last), "%s", text);
 }
 
-static void test_numbers_that_are_read_otherwise_than_meant_are_told(void **state)
+static void test_misleading_numbers_cause_a_warning(void **state)
 {
         static const struct {
                 const char *text, *said; /* NULL: nothing */
@@ -357,7 +357,7 @@ static void count_warning(void *user, int line, const char *text)
         ++*(int *)user;
 }
 
-static void test_what_cannot_be_seen_at_a_lines_end_is_no_part_of_it(void **state)
+static void test_trailing_whitespace_is_ignored(void **state)
 {
         static const struct {
                 const char *text;
@@ -385,7 +385,7 @@ static void test_what_cannot_be_seen_at_a_lines_end_is_no_part_of_it(void **stat
         }
 }
 
-static void test_what_is_no_text_is_named(void **state)
+static void test_non_text_input_is_reported(void **state)
 {
         static const struct {
                 const char *bytes;
@@ -422,23 +422,23 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, done)
         const struct CMUnitTest tests[] = {
-                TEST(test_what_is_not_said_is_as_with_ldirectord),
-                TEST(test_the_two_time_limits_stand_in_for_each_other),
+                TEST(test_defaults_match_ldirectord),
+                TEST(test_timeouts_default_to_each_other),
                 TEST(test_dns_is_udp_and_marks_have_no_service),
                 TEST(test_ipv6),
                 TEST(test_servers),
-                TEST(test_what_the_file_says_is_for_all_services),
-                TEST(test_whoever_execute_names_goes_along_once),
+                TEST(test_global_settings_apply_to_all_services),
+                TEST(test_execute_entries_are_deduplicated),
                 TEST(test_ftp_is_logged_into_as_anonymous),
-                TEST(test_tcp_and_udp_twins_are_two),
-                TEST(test_of_many_services_the_one_that_stands_there_twice_is_found),
-                TEST(test_what_the_original_refuses_is_refused),
-                TEST(test_names_of_ports_wait_for_the_protocol),
-                TEST(test_words_are_found_in_what_is_around_them),
-                TEST(test_what_may_be_left_out_may_be_empty),
-                TEST(test_numbers_that_are_read_otherwise_than_meant_are_told),
-                TEST(test_what_cannot_be_seen_at_a_lines_end_is_no_part_of_it),
-                TEST(test_what_is_no_text_is_named),
+                TEST(test_tcp_and_udp_services_are_distinct),
+                TEST(test_duplicate_service_is_found_among_many),
+                TEST(test_files_that_ldirectord_refuses_are_refused),
+                TEST(test_port_names_are_resolved_after_the_protocol),
+                TEST(test_values_are_extracted_from_surrounding_text),
+                TEST(test_optional_values_may_be_empty),
+                TEST(test_misleading_numbers_cause_a_warning),
+                TEST(test_trailing_whitespace_is_ignored),
+                TEST(test_non_text_input_is_reported),
                 TEST(test_comments_do_not_end_a_section),
         };
 

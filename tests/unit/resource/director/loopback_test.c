@@ -82,7 +82,7 @@ static void begin(long ignore, long announce)
         set_to("all/arp_announce", announce);
 }
 
-static void test_what_was_found_comes_back(void **state)
+static void test_original_sysctls_are_restored(void **state)
 {
         static const long found[][2] = {{0, 0}, {0, 1}, {1, 0}, {2, 2}, {8, 1}};
         struct loopback_vip l = loopback("10.9.9.9", "");
@@ -122,7 +122,7 @@ static void test_the_last_user_restores(void **state)
         clear(&six);
 }
 
-static void test_what_others_undo_is_done_again(void **state)
+static void test_external_changes_are_repaired(void **state)
 {
         struct loopback_vip l = loopback("10.9.9.9", "");
 
@@ -138,7 +138,7 @@ static void test_what_others_undo_is_done_again(void **state)
         assert_is("all", 0, 0);
 }
 
-static void test_what_is_not_ours_is_left_alone(void **state)
+static void test_foreign_address_is_preserved(void **state)
 {
         struct loopback_vip l = loopback("10.9.9.9", "");
 
@@ -150,7 +150,7 @@ static void test_what_is_not_ours_is_left_alone(void **state)
         assert_int_equal(system("ip addr del 10.9.9.9/32 dev lo"), 0);
 }
 
-static void test_an_interface_that_is_not_there(void **state)
+static void test_missing_interface_is_reported(void **state)
 {
         struct loopback_vip l = loopback("10.9.9.9", "none0");
         char why[LOOPBACK_MESSAGE_SIZE];
@@ -172,11 +172,11 @@ static int end(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_what_was_found_comes_back),
+                cmocka_unit_test(test_original_sysctls_are_restored),
                 cmocka_unit_test(test_the_last_user_restores),
-                cmocka_unit_test(test_what_others_undo_is_done_again),
-                cmocka_unit_test(test_what_is_not_ours_is_left_alone),
-                cmocka_unit_test(test_an_interface_that_is_not_there),
+                cmocka_unit_test(test_external_changes_are_repaired),
+                cmocka_unit_test(test_foreign_address_is_preserved),
+                cmocka_unit_test(test_missing_interface_is_reported),
         };
 
         if (geteuid() != 0) {

@@ -50,7 +50,7 @@ static void assert_share(const uint16_t *slot, size_t count, uint16_t who, size_
                 fail_msg("server %u has %zu of %zu slots, not %zu", who, n, count, expected);
 }
 
-static void test_slots_in_turn_are_spread_by_weight(void **state)
+static void test_round_robin_slots_follow_the_weights(void **state)
 {
         static const uint32_t weight[] = {2, 0, 6}, huge[] = {65535, 1, 30000}, none[] = {0, 0};
         static const uint16_t expected[] = {2, 0, 2, 2};
@@ -69,7 +69,7 @@ static void test_slots_in_turn_are_spread_by_weight(void **state)
         assert_int_equal(nft_slots_fill_round_robin(none, 0, slot), 0);
 }
 
-static void test_a_server_that_goes_leaves_the_others_their_slots(void **state)
+static void test_server_removal_preserves_other_slots(void **state)
 {
         uint32_t weight[10], seed[10];
         uint16_t before[SLOTS_MAX], after[SLOTS_MAX];
@@ -95,7 +95,7 @@ static void test_a_server_that_goes_leaves_the_others_their_slots(void **state)
 
 /* --- what it cannot do --- */
 
-static void test_what_it_cannot_do_is_said(void **state)
+static void test_unsupported_settings_are_reported(void **state)
 {
         struct virtual_service s = service("10.0.0.1", 80, "wlc");
         struct real_server r = server("10.0.0.2", 80, 1);
@@ -220,7 +220,7 @@ static int from_wire(const char *text, struct lb_table *ret_table)
         return error;
 }
 
-static void test_what_is_sent_is_what_comes(void **state)
+static void test_table_round_trips_through_the_protocol(void **state)
 {
         static const char *const bad[] = {"service 6 10.0.0.1 80 rr 0 0 32\n", "server 10.0.0.1 80 1\nend\n",
                                           "service 6 10.0.0 80 rr 0 0 32\nend\n", "nonsense\nend\n"};
@@ -254,7 +254,7 @@ static uint64_t digest_now(void)
         return digest;
 }
 
-static void test_a_change_leads_where_the_whole_would(void **state)
+static void test_incremental_change_equals_full_load(void **state)
 {
         struct lb_table from, to;
 
@@ -284,7 +284,7 @@ static void test_a_change_leads_where_the_whole_would(void **state)
         lb_table_free(&from);
 }
 
-static void test_the_digest_is_another_after_any_change_and_not_without_one(void **state)
+static void test_digest_changes_only_with_the_table(void **state)
 {
         static const char *const touches[] = {
                 "delete element inet " TABLE " services4 { 10.1.0.1 . tcp . 80 }",
@@ -398,13 +398,13 @@ static void test_only_changes_of_the_own_table_are_notified(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_slots_in_turn_are_spread_by_weight),
-                cmocka_unit_test(test_a_server_that_goes_leaves_the_others_their_slots),
-                cmocka_unit_test(test_what_it_cannot_do_is_said),
+                cmocka_unit_test(test_round_robin_slots_follow_the_weights),
+                cmocka_unit_test(test_server_removal_preserves_other_slots),
+                cmocka_unit_test(test_unsupported_settings_are_reported),
                 cmocka_unit_test(test_one_weight_is_one_small_change),
-                cmocka_unit_test(test_what_is_sent_is_what_comes),
-                cmocka_unit_test(test_a_change_leads_where_the_whole_would),
-                cmocka_unit_test(test_the_digest_is_another_after_any_change_and_not_without_one),
+                cmocka_unit_test(test_table_round_trips_through_the_protocol),
+                cmocka_unit_test(test_incremental_change_equals_full_load),
+                cmocka_unit_test(test_digest_changes_only_with_the_table),
                 cmocka_unit_test(test_only_changes_of_the_own_table_are_notified),
         };
 

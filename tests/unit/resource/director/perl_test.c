@@ -23,7 +23,7 @@ static bool finds(const char *expression, const char *text, size_t n)
         return found;
 }
 
-static void test_they_find_what_perl_finds(void **state)
+static void test_patterns_match_as_in_perl(void **state)
 {
         static const struct {
                 const char *expression, *text;
@@ -58,7 +58,7 @@ static void test_they_find_what_perl_finds(void **state)
         }
 }
 
-static void test_letters_are_whole_unless_bytes_are_wanted(void **state)
+static void test_patterns_match_characters_unless_in_byte_mode(void **state)
 {
         static const char *const expressions[] = {"^St.rung$", "(?i)STÖRUNG", "St[öo]rung", "^\\w+$"};
         const char *text = "Störung", *latin1 = "St\xf6rung ok";
@@ -74,7 +74,7 @@ static void test_letters_are_whole_unless_bytes_are_wanted(void **state)
         assert_true(finds(PERL_REGEX_BYTES_PREFIX "^St.rung", latin1, strlen(latin1)));
 }
 
-static void test_what_is_none_is_named(void **state)
+static void test_invalid_pattern_is_reported(void **state)
 {
         static const char *const wrong[] = {"a(b", "[a", "a**", "(?{1})", "\\"};
         char why[160], marked[64];
@@ -90,7 +90,7 @@ static void test_what_is_none_is_named(void **state)
         assert_false(perl_regex_has_prefix("a(*PERL)"));
 }
 
-static void test_a_long_page_is_gone_through_and_endless_work_ends(void **state)
+static void test_long_input_matches_and_backtracking_is_bounded(void **state)
 {
         size_t n = 1 << 20;
         char *page = malloc(n + 1);
@@ -108,10 +108,10 @@ static void test_a_long_page_is_gone_through_and_endless_work_ends(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_they_find_what_perl_finds),
-                cmocka_unit_test(test_letters_are_whole_unless_bytes_are_wanted),
-                cmocka_unit_test(test_what_is_none_is_named),
-                cmocka_unit_test(test_a_long_page_is_gone_through_and_endless_work_ends),
+                cmocka_unit_test(test_patterns_match_as_in_perl),
+                cmocka_unit_test(test_patterns_match_characters_unless_in_byte_mode),
+                cmocka_unit_test(test_invalid_pattern_is_reported),
+                cmocka_unit_test(test_long_input_matches_and_backtracking_is_bounded),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -78,7 +78,7 @@ static void test_pools_are_shared_and_checked_once(void **state)
         plan_free(&p);
 }
 
-static void test_ldirectords_services_stand_beside_ours(void **state)
+static void test_ldirectord_and_native_services_are_combined(void **state)
 {
         char why[PLAN_ERROR_SIZE];
         struct director_plan p;
@@ -110,7 +110,7 @@ static void test_ldirectords_services_stand_beside_ours(void **state)
         plan_free(&p);
 }
 
-static void test_what_is_wrong_is_said_with_its_file_and_line(void **state)
+static void test_errors_name_their_file_and_line(void **state)
 {
         char why[PLAN_ERROR_SIZE], wanted[200];
         struct director_plan p;
@@ -193,7 +193,7 @@ static int plan_of_both(const char *old, const char *other_text, char why[static
         return error;
 }
 
-static void test_of_several_files_each_one_is_heard_of(void **state)
+static void test_each_of_several_files_is_reported(void **state)
 {
         char why[PLAN_ERROR_SIZE], wanted[300];
 
@@ -222,7 +222,7 @@ static void expect_refused(const char *file, const char *said)
                 fail_msg("%s: %s", file, mistake.text);
 }
 
-static void test_what_is_no_file_of_text_is_refused_at_once(void **state)
+static void test_non_text_file_is_refused_at_once(void **state)
 {
         static char large[PLAN_FILE_SIZE_MAX + 1];
 
@@ -241,7 +241,7 @@ static void test_what_is_no_file_of_text_is_refused_at_once(void **state)
         assert_int_equal(unlink(other), 0);
 }
 
-static void test_a_file_has_changed_once_it_is_the_same_twice(void **state)
+static void test_file_change_counts_after_two_equal_reads(void **state)
 {
         struct plan_file f = {.path = other};
         struct ldirectord_error mistake;
@@ -286,12 +286,12 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_pools_are_shared_and_checked_once),
-                cmocka_unit_test(test_ldirectords_services_stand_beside_ours),
-                cmocka_unit_test(test_what_is_wrong_is_said_with_its_file_and_line),
+                cmocka_unit_test(test_ldirectord_and_native_services_are_combined),
+                cmocka_unit_test(test_errors_name_their_file_and_line),
                 cmocka_unit_test(test_ldirectord_services_are_checked_against_nft),
-                cmocka_unit_test(test_of_several_files_each_one_is_heard_of),
-                cmocka_unit_test(test_what_is_no_file_of_text_is_refused_at_once),
-                cmocka_unit_test(test_a_file_has_changed_once_it_is_the_same_twice),
+                cmocka_unit_test(test_each_of_several_files_is_reported),
+                cmocka_unit_test(test_non_text_file_is_refused_at_once),
+                cmocka_unit_test(test_file_change_counts_after_two_equal_reads),
         };
 
         return cmocka_run_group_tests(tests, begin, end);

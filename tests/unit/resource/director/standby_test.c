@@ -96,7 +96,7 @@ static void assert_row(const struct row *row)
         farm_free(farm);
 }
 
-static void test_a_table_is_whole_but_for_what_this_node_serves_itself(void **state)
+static void test_standby_table_omits_locally_served_services(void **state)
 {
         static const struct row rows[] = {
                 {FORWARD_DIRECT, 0, " 10.0.0.9 ", STANDBY_ALL_SERVERS, "1:0 2:0 3:0"},
@@ -120,7 +120,7 @@ static void test_a_table_is_whole_but_for_what_this_node_serves_itself(void **st
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_a_table_is_whole_but_for_what_this_node_serves_itself),
+                cmocka_unit_test(test_standby_table_omits_locally_served_services),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

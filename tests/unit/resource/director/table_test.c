@@ -127,7 +127,7 @@ static void assert_service_is(const struct virtual_service *s, const struct virt
         }
 }
 
-static void test_making_the_changes_gives_what_is_wanted(void **state)
+static void test_applied_changes_produce_the_desired_table(void **state)
 {
         unsigned seed = 20261121;
 
@@ -165,7 +165,7 @@ static void test_making_the_changes_gives_what_is_wanted(void **state)
         }
 }
 
-static void test_what_is_new_comes_before_what_goes(void **state)
+static void test_additions_precede_removals(void **state)
 {
         struct virtual_service wanted = web("10.0.0.111", 80), actual = wanted;
         struct real_server old = real("10.0.0.1", 80, 1), new = real("10.0.0.9", 80, 1);
@@ -247,7 +247,7 @@ static void test_direct_routing_keeps_the_port_of_the_service(void **state)
         free(mark.server);
 }
 
-static void test_twins_are_found(void **state)
+static void test_duplicates_are_detected(void **state)
 {
         struct lb_table t = {0};
         const struct virtual_service *twin = NULL;
@@ -270,7 +270,7 @@ static void test_twins_are_found(void **state)
         lb_table_free(&t);
 }
 
-static void test_keys_are_told_in_words(void **state)
+static void test_keys_are_formatted_as_text(void **state)
 {
         static const struct {
                 struct lb_service_key key;
@@ -294,14 +294,14 @@ static void test_keys_are_told_in_words(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_making_the_changes_gives_what_is_wanted),
-                cmocka_unit_test(test_what_is_new_comes_before_what_goes),
+                cmocka_unit_test(test_applied_changes_produce_the_desired_table),
+                cmocka_unit_test(test_additions_precede_removals),
                 cmocka_unit_test(test_a_weight_is_one_change),
                 cmocka_unit_test(test_a_mask_counts_with_persistence_only),
                 cmocka_unit_test(test_a_local_server_of_an_old_kernel_is_as_wanted),
                 cmocka_unit_test(test_direct_routing_keeps_the_port_of_the_service),
-                cmocka_unit_test(test_twins_are_found),
-                cmocka_unit_test(test_keys_are_told_in_words),
+                cmocka_unit_test(test_duplicates_are_detected),
+                cmocka_unit_test(test_keys_are_formatted_as_text),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

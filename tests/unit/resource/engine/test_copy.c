@@ -69,7 +69,7 @@ static void end(struct stage *s)
         stage_done(s);
 }
 
-static void it_follows_until_it_is_started_and_after_it_was_stopped(void **state)
+static void server_is_a_replica_before_start_and_after_stop(void **state)
 {
         static struct stage s;
 
@@ -90,7 +90,7 @@ static void it_follows_until_it_is_started_and_after_it_was_stopped(void **state
         stage_done(&s);
 }
 
-static void its_address_stays_until_it_has_stopped(void **state)
+static void address_remains_until_the_server_has_stopped(void **state)
 {
         static struct stage s;
 
@@ -106,7 +106,7 @@ static void its_address_stays_until_it_has_stopped(void **state)
         stage_done(&s);
 }
 
-static void an_address_does_not_wait_for_it_when_the_lease_is_over(void **state)
+static void expired_lease_releases_the_address_at_once(void **state)
 {
         static struct stage s;
 
@@ -122,7 +122,7 @@ static void an_address_does_not_wait_for_it_when_the_lease_is_over(void **state)
         stage_done(&s);
 }
 
-static void a_crash_ends_its_epoch_and_is_not_mended_in_place(void **state)
+static void crash_ends_the_epoch_without_local_restart(void **state)
 {
         static struct stage s;
 
@@ -143,7 +143,7 @@ static void a_crash_ends_its_epoch_and_is_not_mended_in_place(void **state)
         end(&s);
 }
 
-static void one_that_does_not_come_to_lead_blames_nobody(void **state)
+static void unfinished_promotion_blames_no_node(void **state)
 {
         static struct stage s;
 
@@ -165,7 +165,7 @@ static bool is_kept_again(struct stage *s)
                engine_get_replica_view(s->engine, 0)->status.role == DATA_ROLE_PRIMARY;
 }
 
-static void it_outlives_who_keeps_it(void **state)
+static void server_outlives_its_manager(void **state)
 {
         static struct stage s;
 
@@ -197,7 +197,7 @@ static bool has_left(struct stage *s)
         return left;
 }
 
-static void a_node_that_leaves_stops_it_in_good_order(void **state)
+static void leaving_node_stops_the_server_cleanly(void **state)
 {
         static struct stage s;
 
@@ -210,7 +210,7 @@ static void a_node_that_leaves_stops_it_in_good_order(void **state)
         stage_done(&s);
 }
 
-static void a_node_that_is_none_of_the_group_s_has_nothing_of_it(void **state)
+static void node_outside_the_group_runs_no_server(void **state)
 {
         static struct stage s;
 
@@ -236,7 +236,7 @@ static bool serves_from_before(struct stage *s)
 }
 
 /* Nobody waits for one that serves on; but once another node has the group, its writes would be lost. */
-static void one_from_before_serves_until_the_group_has_an_owner(void **state)
+static void existing_server_serves_until_the_group_has_an_owner(void **state)
 {
         static struct stage s;
         static struct config_node node[2];
@@ -274,17 +274,15 @@ static void one_from_before_serves_until_the_group_has_an_owner(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_teardown(it_follows_until_it_is_started_and_after_it_was_stopped,
-                                          stage_clear),
-                cmocka_unit_test_teardown(its_address_stays_until_it_has_stopped, stage_clear),
-                cmocka_unit_test_teardown(an_address_does_not_wait_for_it_when_the_lease_is_over,
-                                          stage_clear),
-                cmocka_unit_test_teardown(a_crash_ends_its_epoch_and_is_not_mended_in_place, stage_clear),
-                cmocka_unit_test_teardown(one_that_does_not_come_to_lead_blames_nobody, stage_clear),
-                cmocka_unit_test_teardown(it_outlives_who_keeps_it, stage_clear),
-                cmocka_unit_test_teardown(a_node_that_leaves_stops_it_in_good_order, stage_clear),
-                cmocka_unit_test_teardown(a_node_that_is_none_of_the_group_s_has_nothing_of_it, stage_clear),
-                cmocka_unit_test_teardown(one_from_before_serves_until_the_group_has_an_owner, stage_clear),
+                cmocka_unit_test_teardown(server_is_a_replica_before_start_and_after_stop, stage_clear),
+                cmocka_unit_test_teardown(address_remains_until_the_server_has_stopped, stage_clear),
+                cmocka_unit_test_teardown(expired_lease_releases_the_address_at_once, stage_clear),
+                cmocka_unit_test_teardown(crash_ends_the_epoch_without_local_restart, stage_clear),
+                cmocka_unit_test_teardown(unfinished_promotion_blames_no_node, stage_clear),
+                cmocka_unit_test_teardown(server_outlives_its_manager, stage_clear),
+                cmocka_unit_test_teardown(leaving_node_stops_the_server_cleanly, stage_clear),
+                cmocka_unit_test_teardown(node_outside_the_group_runs_no_server, stage_clear),
+                cmocka_unit_test_teardown(existing_server_serves_until_the_group_has_an_owner, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ static void resources_start_in_order_and_stop_in_reverse(void **state)
         stage_done(&s);
 }
 
-static void what_does_not_start_is_tried_again_and_then_undone(void **state)
+static void failed_start_is_retried_and_rolled_back(void **state)
 {
         static struct stage s;
 
@@ -55,7 +55,7 @@ static void what_does_not_start_is_tried_again_and_then_undone(void **state)
         stage_done(&s);
 }
 
-static void a_start_that_succeeds_at_the_second_try_is_a_start(void **state)
+static void start_succeeds_on_retry(void **state)
 {
         static struct stage s;
 
@@ -73,7 +73,7 @@ static void a_start_that_succeeds_at_the_second_try_is_a_start(void **state)
         stage_done(&s);
 }
 
-static void a_program_that_is_not_there_is_not_tried_again(void **state)
+static void missing_program_is_not_retried(void **state)
 {
         static struct stage s;
 
@@ -101,7 +101,7 @@ static const char *log_of_orders(struct stage *s)
         return log;
 }
 
-static void a_broken_resource_is_mended_with_those_after_it(void **state)
+static void failed_resource_restarts_with_its_successors(void **state)
 {
         static struct stage s;
 
@@ -122,7 +122,7 @@ static void a_broken_resource_is_mended_with_those_after_it(void **state)
         stage_done(&s);
 }
 
-static void when_the_restarts_are_used_up_the_group_has_failed_and_the_rest_runs_on(void **state)
+static void exhausted_restarts_fail_the_group_without_stopping_it(void **state)
 {
         static struct stage s;
 
@@ -240,7 +240,7 @@ static void warm_resources_start_first_when_asked_and_stop_after_the_release(voi
         stage_done(&s);
 }
 
-static void without_a_warm_part_it_is_warm_at_once(void **state)
+static void group_without_warm_resources_is_warm_at_once(void **state)
 {
         static struct stage s;
 
@@ -252,7 +252,7 @@ static void without_a_warm_part_it_is_warm_at_once(void **state)
         stage_done(&s);
 }
 
-static void an_address_tells_its_story(void **state)
+static void address_events_are_reported(void **state)
 {
         static struct stage s;
 
@@ -286,7 +286,7 @@ static void an_address_tells_its_story(void **state)
         stage_done(&s);
 }
 
-static void a_refused_address_names_the_stranger(void **state)
+static void refused_address_names_the_conflicting_host(void **state)
 {
         static struct stage s;
 
@@ -344,7 +344,7 @@ static void on_report_stop(struct stage *s, const struct engine_report *report)
                 engine_stop_group(s->engine, 0);
 }
 
-static void orders_may_be_given_from_inside_a_report(void **state)
+static void commands_are_allowed_in_callbacks(void **state)
 {
         static struct stage s;
 
@@ -376,7 +376,7 @@ static void a_start_during_a_stop_waits_for_its_end(void **state)
         stage_done(&s);
 }
 
-static void a_group_nobody_looked_at_is_really_stopped(void **state)
+static void unprobed_group_runs_its_stop_actions(void **state)
 {
         static struct stage s;
 
@@ -485,7 +485,7 @@ static void on_next_turn(uv_prepare_t *turn)
 }
 
 /* Each puts itself off, and that takes longer than they wait. */
-static void groups_that_wait_for_the_next_turn_let_it_come(void **state)
+static void deferred_groups_do_not_block_the_loop(void **state)
 {
         struct config_group group[3];
         static struct stage s;
@@ -561,29 +561,28 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_teardown(resources_start_in_order_and_stop_in_reverse, stage_clear),
-                cmocka_unit_test_teardown(what_does_not_start_is_tried_again_and_then_undone, stage_clear),
-                cmocka_unit_test_teardown(a_start_that_succeeds_at_the_second_try_is_a_start, stage_clear),
-                cmocka_unit_test_teardown(a_program_that_is_not_there_is_not_tried_again, stage_clear),
-                cmocka_unit_test_teardown(a_broken_resource_is_mended_with_those_after_it, stage_clear),
-                cmocka_unit_test_teardown(
-                        when_the_restarts_are_used_up_the_group_has_failed_and_the_rest_runs_on, stage_clear),
+                cmocka_unit_test_teardown(failed_start_is_retried_and_rolled_back, stage_clear),
+                cmocka_unit_test_teardown(start_succeeds_on_retry, stage_clear),
+                cmocka_unit_test_teardown(missing_program_is_not_retried, stage_clear),
+                cmocka_unit_test_teardown(failed_resource_restarts_with_its_successors, stage_clear),
+                cmocka_unit_test_teardown(exhausted_restarts_fail_the_group_without_stopping_it, stage_clear),
                 cmocka_unit_test_teardown(a_stop_that_fails_blocks_the_group_until_one_succeeds, stage_clear),
                 cmocka_unit_test_teardown(a_hanging_start_is_given_up_in_time, stage_clear),
                 cmocka_unit_test_teardown(a_stop_cuts_a_start_short, stage_clear),
                 cmocka_unit_test_teardown(warm_resources_start_first_when_asked_and_stop_after_the_release,
                                           stage_clear),
-                cmocka_unit_test_teardown(without_a_warm_part_it_is_warm_at_once, stage_clear),
-                cmocka_unit_test_teardown(an_address_tells_its_story, stage_clear),
-                cmocka_unit_test_teardown(a_refused_address_names_the_stranger, stage_clear),
+                cmocka_unit_test_teardown(group_without_warm_resources_is_warm_at_once, stage_clear),
+                cmocka_unit_test_teardown(address_events_are_reported, stage_clear),
+                cmocka_unit_test_teardown(refused_address_names_the_conflicting_host, stage_clear),
                 cmocka_unit_test_teardown(checks_restart_the_service_and_not_the_address, stage_clear),
                 cmocka_unit_test_teardown(a_failed_restart_is_reported_as_a_restart, stage_clear),
-                cmocka_unit_test_teardown(orders_may_be_given_from_inside_a_report, stage_clear),
+                cmocka_unit_test_teardown(commands_are_allowed_in_callbacks, stage_clear),
                 cmocka_unit_test_teardown(a_start_during_a_stop_waits_for_its_end, stage_clear),
-                cmocka_unit_test_teardown(a_group_nobody_looked_at_is_really_stopped, stage_clear),
+                cmocka_unit_test_teardown(unprobed_group_runs_its_stop_actions, stage_clear),
                 cmocka_unit_test_teardown(adoption_finds_what_runs_and_starts_what_is_missing, stage_clear),
                 cmocka_unit_test_teardown(a_reload_replaces_what_differs_and_only_once, stage_clear),
                 cmocka_unit_test_teardown(a_reload_while_another_is_carried_out_comes_after_it, stage_clear),
-                cmocka_unit_test_teardown(groups_that_wait_for_the_next_turn_let_it_come, stage_clear),
+                cmocka_unit_test_teardown(deferred_groups_do_not_block_the_loop, stage_clear),
                 cmocka_unit_test(a_reload_leaves_a_file_system_mounted_whose_key_has_moved),
                 cmocka_unit_test_teardown(a_reload_changes_how_often_a_group_is_restarted, stage_clear),
         };

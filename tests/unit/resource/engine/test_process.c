@@ -65,7 +65,7 @@ static void start_with_daemon(struct stage *s, const char *first, const char *th
 }
 
 /* It is asked again until it ends: no program that the trap starts would live through that. */
-static void a_stop_takes_daemons_along(void **state)
+static void stop_terminates_daemons(void **state)
 {
         static struct stage s;
 
@@ -86,7 +86,7 @@ static void a_stop_takes_daemons_along(void **state)
 }
 
 /* As a program that is told to end just while it begins. */
-static void a_process_that_misses_a_signal_is_asked_again(void **state)
+static void missed_stop_signal_is_repeated(void **state)
 {
         static struct stage s;
 
@@ -102,7 +102,7 @@ static void a_process_that_misses_a_signal_is_asked_again(void **state)
 }
 
 /* A shell begins its trap anew at each signal that comes meanwhile. */
-static void a_process_that_tidies_up_has_time_for_it(void **state)
+static void stop_allows_time_for_cleanup(void **state)
 {
         static struct stage s;
 
@@ -120,7 +120,7 @@ static void a_process_that_tidies_up_has_time_for_it(void **state)
         stage_done(&s);
 }
 
-static void a_deaf_process_is_killed_with_all_it_forked(void **state)
+static void unresponsive_process_is_killed_with_its_children(void **state)
 {
         static struct stage s;
 
@@ -153,7 +153,7 @@ static void the_supervisors_death_ends_everything(void **state)
         stage_done(&s);
 }
 
-static void a_killed_guard_takes_everything_along(void **state)
+static void killed_guard_terminates_all_processes(void **state)
 {
         static struct stage s;
 
@@ -229,7 +229,7 @@ static void the_next_core_adopts_what_the_last_one_started(void **state)
         stage_done(&s);
 }
 
-static void a_record_of_another_process_adopts_nobody(void **state)
+static void stale_pid_file_is_not_adopted(void **state)
 {
         static struct stage s;
         char record[64], path[128];
@@ -251,7 +251,7 @@ static void a_record_of_another_process_adopts_nobody(void **state)
         stage_done(&s);
 }
 
-static void what_a_lost_core_left_in_the_cgroup_is_cleared_first(void **state)
+static void leftover_cgroup_processes_are_killed_before_start(void **state)
 {
         static struct stage s;
         char path[256], pid[16];
@@ -306,7 +306,7 @@ static unsigned long long ignored_signals(void)
         return ignored;
 }
 
-static void it_starts_clean_of_what_the_core_is(void **state)
+static void process_inherits_no_settings_of_the_core(void **state)
 {
         static struct stage s;
 
@@ -345,7 +345,7 @@ static void it_starts_clean_of_what_the_core_is(void **state)
         stage_done(&s);
 }
 
-static void what_may_have_to_start_is_looked_for_before_and_started_once(void **state)
+static void prepared_process_starts_once(void **state)
 {
         static struct stage s;
 
@@ -387,7 +387,7 @@ static void look_before(struct stage *s)
         stage_until(s, has_looked);
 }
 
-static void what_was_looked_for_before_is_not_killed_while_it_begins(void **state)
+static void prepared_process_is_not_killed_during_start(void **state)
 {
         static struct stage s;
 
@@ -414,7 +414,7 @@ static const char *own_program(struct stage *s)
         return r->process.argv[0];
 }
 
-static void each_start_looks_for_its_program(void **state)
+static void each_start_checks_the_executable(void **state)
 {
         static struct stage s;
 
@@ -452,7 +452,7 @@ int access(const char *name, int type)
 }
 
 /* It lies on the group's own disk, which is mounted between an early look and the answer to that. */
-static void a_program_that_was_missing_before_its_start_is_looked_for_again(void **state)
+static void missing_executable_is_checked_again_at_start(void **state)
 {
         static struct stage s;
 
@@ -469,24 +469,21 @@ static void a_program_that_was_missing_before_its_start_is_looked_for_again(void
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_teardown(what_may_have_to_start_is_looked_for_before_and_started_once,
-                                          stage_clear),
-                cmocka_unit_test_teardown(what_was_looked_for_before_is_not_killed_while_it_begins,
-                                          stage_clear),
-                cmocka_unit_test_teardown(each_start_looks_for_its_program, stage_clear),
-                cmocka_unit_test_teardown(a_program_that_was_missing_before_its_start_is_looked_for_again,
-                                          stage_clear),
-                cmocka_unit_test_teardown(a_stop_takes_daemons_along, stage_clear),
-                cmocka_unit_test_teardown(a_process_that_misses_a_signal_is_asked_again, stage_clear),
-                cmocka_unit_test_teardown(a_process_that_tidies_up_has_time_for_it, stage_clear),
-                cmocka_unit_test_teardown(a_deaf_process_is_killed_with_all_it_forked, stage_clear),
+                cmocka_unit_test_teardown(prepared_process_starts_once, stage_clear),
+                cmocka_unit_test_teardown(prepared_process_is_not_killed_during_start, stage_clear),
+                cmocka_unit_test_teardown(each_start_checks_the_executable, stage_clear),
+                cmocka_unit_test_teardown(missing_executable_is_checked_again_at_start, stage_clear),
+                cmocka_unit_test_teardown(stop_terminates_daemons, stage_clear),
+                cmocka_unit_test_teardown(missed_stop_signal_is_repeated, stage_clear),
+                cmocka_unit_test_teardown(stop_allows_time_for_cleanup, stage_clear),
+                cmocka_unit_test_teardown(unresponsive_process_is_killed_with_its_children, stage_clear),
                 cmocka_unit_test_teardown(the_supervisors_death_ends_everything, stage_clear),
-                cmocka_unit_test_teardown(a_killed_guard_takes_everything_along, stage_clear),
+                cmocka_unit_test_teardown(killed_guard_terminates_all_processes, stage_clear),
                 cmocka_unit_test_teardown(the_end_of_the_command_ends_its_daemons, stage_clear),
                 cmocka_unit_test_teardown(the_next_core_adopts_what_the_last_one_started, stage_clear),
-                cmocka_unit_test_teardown(a_record_of_another_process_adopts_nobody, stage_clear),
-                cmocka_unit_test_teardown(what_a_lost_core_left_in_the_cgroup_is_cleared_first, stage_clear),
-                cmocka_unit_test_teardown(it_starts_clean_of_what_the_core_is, stage_clear),
+                cmocka_unit_test_teardown(stale_pid_file_is_not_adopted, stage_clear),
+                cmocka_unit_test_teardown(leftover_cgroup_processes_are_killed_before_start, stage_clear),
+                cmocka_unit_test_teardown(process_inherits_no_settings_of_the_core, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -75,7 +75,7 @@ static void reload(const char *g, const char *h)
         assert_int_equal(engine_reload(s.engine, &next.config), 0);
 }
 
-static void what_follows_a_change_is_stopped_first_and_started_last(void **state)
+static void successors_of_a_change_stop_first_and_start_last(void **state)
 {
         static const struct {
                 const char *before, *after, *log;
@@ -213,7 +213,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, stage_clear)
         const struct CMUnitTest tests[] = {
-                TEST(what_follows_a_change_is_stopped_first_and_started_last),
+                TEST(successors_of_a_change_stop_first_and_start_last),
                 TEST(a_resource_stays_up_if_a_later_one_cannot_be_stopped),
                 TEST(a_group_that_starts_after_the_changed_one_is_restarted_around_it),
                 TEST(both_groups_may_change_in_one_reload),

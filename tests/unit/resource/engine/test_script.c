@@ -47,7 +47,7 @@ static void lsb_status_is_judged_by_its_exit_status(void **state)
                         fail_msg("status %d", row[i].code);
 }
 
-static void heartbeat_status_is_judged_by_what_it_says(void **state)
+static void heartbeat_status_is_judged_by_its_output(void **state)
 {
         static const struct {
                 int code;
@@ -101,7 +101,7 @@ static void heartbeat_arguments_come_before_the_action(void **state)
 }
 
 /* By the exit status of start: whether trying again is worth anything. */
-static void lsb_start_is_not_tried_again_where_it_cannot_help(void **state)
+static void permanent_lsb_start_error_is_not_retried(void **state)
 {
         static const struct {
                 int code;
@@ -227,7 +227,7 @@ static void an_action_ends_though_its_daemon_holds_its_output(void **state)
         assert_int_equal(seen.status, 0);
 }
 
-static void much_output_is_kept_at_both_ends(void **state)
+static void long_output_keeps_its_beginning_and_end(void **state)
 {
         struct seen seen;
 
@@ -292,15 +292,15 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_teardown(lsb_status_is_judged_by_its_exit_status, stage_clear),
-                cmocka_unit_test_teardown(heartbeat_status_is_judged_by_what_it_says, stage_clear),
+                cmocka_unit_test_teardown(heartbeat_status_is_judged_by_its_output, stage_clear),
                 cmocka_unit_test_teardown(heartbeat_arguments_come_before_the_action, stage_clear),
-                cmocka_unit_test_teardown(lsb_start_is_not_tried_again_where_it_cannot_help, stage_clear),
+                cmocka_unit_test_teardown(permanent_lsb_start_error_is_not_retried, stage_clear),
                 cmocka_unit_test_teardown(
                         a_daemon_of_a_script_outlives_its_start_and_dies_with_a_stop_that_hangs, stage_clear),
                 cmocka_unit_test(an_action_gives_its_status_and_both_streams),
                 cmocka_unit_test(an_action_that_takes_too_long_is_ended_with_its_children),
                 cmocka_unit_test(an_action_ends_though_its_daemon_holds_its_output),
-                cmocka_unit_test(much_output_is_kept_at_both_ends),
+                cmocka_unit_test(long_output_keeps_its_beginning_and_end),
                 cmocka_unit_test_teardown(a_script_that_fails_does_not_confirm_a_stop, stage_clear),
                 cmocka_unit_test_teardown(a_resource_whose_probe_failed_is_still_stopped, stage_clear),
         };

@@ -188,12 +188,12 @@ static void inside(const char *test)
         close(self);
 }
 
-static void a_unit_starts_is_mended_adopted_and_stopped_over_the_private_socket(void **state)
+static void unit_lifecycle_works_over_the_private_socket(void **state)
 {
         inside("private");
 }
 
-static void a_unit_starts_is_mended_adopted_and_stopped_over_what_is_found(void **state)
+static void unit_lifecycle_works_over_the_detected_bus(void **state)
 {
         inside("found");
 }
@@ -203,12 +203,12 @@ static void over_the_private_socket(void **state)
         lives(PRIVATE);
 }
 
-static void over_what_is_found(void **state)
+static void over_the_detected_bus(void **state)
 {
         lives(NULL);
 }
 
-static void a_unit_starts_is_mended_adopted_and_stopped_over_the_broker(void **state)
+static void unit_lifecycle_works_over_the_broker(void **state)
 {
         lives(BROKER);
 }
@@ -229,7 +229,7 @@ static void fails(const char *unit, const char *text, size_t notes)
         stage_done(&s);
 }
 
-static void a_unit_that_fails_says_so(void **state)
+static void unit_failure_is_reported(void **state)
 {
         fails("bad",
               "the start job of bad.service ended with result 'failed'; see 'journalctl -u bad.service'", 1);
@@ -240,7 +240,7 @@ static void a_oneshot_that_does_not_remain_is_refused(void **state)
         fails("once", "once.service is inactive after it was started", 1);
 }
 
-static void a_unit_that_systemd_does_not_know_is_not_tried_again(void **state)
+static void unknown_unit_is_not_retried(void **state)
 {
         fails("nosuch", "nosuch.service", 0);
 }
@@ -278,7 +278,7 @@ static void a_lost_connection_is_made_again(void **state)
 }
 
 /* For a third of a second nobody answers, or the broker does in its place. */
-static void systemd_may_execute_itself_anew_at_any_time(void **state)
+static void systemd_reexec_is_tolerated(void **state)
 {
         static struct stage s;
 
@@ -321,20 +321,17 @@ static void without_systemd_the_reason_is_given(void **state)
 int main(int argc, char **argv)
 {
         const struct CMUnitTest private[] = {cmocka_unit_test_teardown(over_the_private_socket, stage_clear)};
-        const struct CMUnitTest found[] = {cmocka_unit_test_teardown(over_what_is_found, stage_clear)};
+        const struct CMUnitTest found[] = {cmocka_unit_test_teardown(over_the_detected_bus, stage_clear)};
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_teardown(a_unit_starts_is_mended_adopted_and_stopped_over_the_private_socket,
-                                          stage_clear),
-                cmocka_unit_test_teardown(a_unit_starts_is_mended_adopted_and_stopped_over_what_is_found,
-                                          stage_clear),
-                cmocka_unit_test_teardown(a_unit_starts_is_mended_adopted_and_stopped_over_the_broker,
-                                          stage_clear),
-                cmocka_unit_test_teardown(a_unit_that_fails_says_so, stage_clear),
+                cmocka_unit_test_teardown(unit_lifecycle_works_over_the_private_socket, stage_clear),
+                cmocka_unit_test_teardown(unit_lifecycle_works_over_the_detected_bus, stage_clear),
+                cmocka_unit_test_teardown(unit_lifecycle_works_over_the_broker, stage_clear),
+                cmocka_unit_test_teardown(unit_failure_is_reported, stage_clear),
                 cmocka_unit_test_teardown(a_oneshot_that_does_not_remain_is_refused, stage_clear),
-                cmocka_unit_test_teardown(a_unit_that_systemd_does_not_know_is_not_tried_again, stage_clear),
+                cmocka_unit_test_teardown(unknown_unit_is_not_retried, stage_clear),
                 cmocka_unit_test_teardown(a_unit_that_does_not_stop_in_time_is_killed, stage_clear),
                 cmocka_unit_test_teardown(a_lost_connection_is_made_again, stage_clear),
-                cmocka_unit_test_teardown(systemd_may_execute_itself_anew_at_any_time, stage_clear),
+                cmocka_unit_test_teardown(systemd_reexec_is_tolerated, stage_clear),
                 cmocka_unit_test_teardown(without_systemd_the_reason_is_given, stage_clear),
         };
 

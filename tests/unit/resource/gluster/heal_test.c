@@ -34,7 +34,7 @@ static void expect(const char *answer, const char *wanted)
         assert_string_equal(text, wanted);
 }
 
-static void test_copies_are_described(void **state)
+static void test_bricks_are_described(void **state)
 {
         expect("Brick 10.0.0.1:/b\n" WELL "Brick 10.0.0.11:/b\n" WELL "Brick 10.0.0.12:/b\n" WELL, "");
         expect("Brick 10.0.0.1:/b\nStatus: Connected\nTotal Number of entries: 12\n"
@@ -47,7 +47,7 @@ static void test_copies_are_described(void **state)
                "2 files are in split brain; run: gluster volume heal pictures info split-brain");
 }
 
-static void test_other_answers_say_nothing(void **state)
+static void test_unrecognized_output_is_ignored(void **state)
 {
         struct heal_status h;
 
@@ -56,7 +56,7 @@ static void test_other_answers_say_nothing(void **state)
         assert_false(gluster_query_heal_status(&three, &h));
 }
 
-static void test_copies_stay_where_they_were_made(void **state)
+static void test_bricks_keep_their_original_nodes(void **state)
 {
         struct gluster_params w = {.count = 4,
                                    .self = 3,
@@ -76,9 +76,9 @@ static void test_copies_stay_where_they_were_made(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_copies_are_described),
-                cmocka_unit_test(test_copies_stay_where_they_were_made),
-                cmocka_unit_test(test_other_answers_say_nothing),
+                cmocka_unit_test(test_bricks_are_described),
+                cmocka_unit_test(test_bricks_keep_their_original_nodes),
+                cmocka_unit_test(test_unrecognized_output_is_ignored),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
