@@ -46,7 +46,7 @@ endif
 if mariadb.found()
   plugins += {'haven-preload-mysql': preloaded + {'sources': files('postgresql/freebind.c', 'mysql/shutdown_guard.c')}}
   # The MySQL engine links the parts of this library that it shares with MariaDB (mariadb/flavor.h).
-  maria_dependencies = [child_blocking, data_ipc, sodium, mariadb.as_system()]
+  maria_dependencies = [child_blocking, data_ipc, libcrypto, sodium, mariadb.as_system()]
   maria_lib = static_library('maria', files('mariadb/accounts.c',
                      'mariadb/crash_detection.c', 'mariadb/data_directory.c', 'mariadb/directory.c',
                      'mariadb/disk_full.c', 'mariadb/exit_reason.c', 'mariadb/inspect.c',  'mariadb/operations.c',

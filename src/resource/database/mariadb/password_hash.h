@@ -3,5 +3,5 @@
 
 #define MARIA_HASH_SIZE 42
 
-/* Writes the hash of `password`, which must not exceed 55 bytes, to `hash`. Returns `hash`. */
+/* Writes the hash of `password` to `hash`. Returns `hash`. */
 const char *maria_password_hash(const char *password, char hash[static MARIA_HASH_SIZE]);
