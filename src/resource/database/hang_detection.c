@@ -1,7 +1,9 @@
 /* Probes the database server and its disks from a child process of haven-data, in order to detect a hang or a lasting error. */
 #include "resource/database/hang_detection.h"
 
+#include "base/child/process.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -104,13 +106,20 @@ void data_hang_probe_disk(const char *directory, int depth)
                 close(fd);
 }
 
-static _Noreturn void run_probe(struct data_context *d, pid_t parent)
+struct probe_start {
+        struct data_context *context;
+        pid_t parent;
+};
+
+static int run_probe(const void *user)
 {
+        const struct probe_start *start = user;
+        struct data_context *d = start->context;
         char log[2 * DATA_PATH_SIZE];
 
         prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (getppid() != parent)
-                _exit(EXIT_FAILURE);
+        if (getppid() != start->parent)
+                return EXIT_FAILURE;
         prctl(PR_SET_NAME, "haven-probe");
         close_range(3, ~0U, 0);
         while (!d->engine->probe(d, detector.result))
@@ -120,7 +129,7 @@ static _Noreturn void run_probe(struct data_context *d, pid_t parent)
                 text_format(log, sizeof(log), "%s/%s", d->settings.data, d->engine->log_directory);
                 data_hang_probe_disk(log, 0);
         }
-        _exit(EXIT_SUCCESS);
+        return EXIT_SUCCESS;
 }
 
 /* Resets the hang detector when the server's process ID changes, because observations of one process do not
@@ -174,9 +183,7 @@ static void start_probe_if_due(struct data_context *d, uint64_t now)
         }
         detector.result[0] = '\0';
         detector.may_stall = serves;
-        pid_t parent = getpid(), pid = fork();
-        if (pid == 0)
-                run_probe(d, parent);
+        pid_t pid = child_fork(run_probe, &(struct probe_start){d, getpid()});
         detector.probe = pid < 0 ? 0 : pid;
         detector.probed = now;
 }
@@ -249,11 +256,10 @@ void data_hang_set_status(struct data_context *d)
 static void kill_children(pid_t parent)
 {
         static char children[1 << 17];
-        char path[64], *at = children;
+        char *at = children;
 
-        text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)parent, (int)parent);
-        ssize_t n = file_read(path, children, sizeof(children) - 1);
-        children[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(PATH_FORMAT("/proc/%d/task/%d/children", (int)parent, (int)parent), children,
+                             sizeof(children));
         for (const char *word; (word = strsep(&at, " ")) != NULL;) {
                 pid_t child = (pid_t)strtol(word, NULL, 10);
 

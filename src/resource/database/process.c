@@ -1,6 +1,7 @@
 /* Starts and reaps the child processes of haven-data: the background jobs and the database server. */
 #include "resource/database/process.h"
 
+#include "base/child/process.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/database/package/unit.h"
@@ -66,56 +67,41 @@ static void reduce_environment(void)
                 putenv(kept[--n]);
 }
 
-/* Executes the program in the forked child. If exec fails, writes errno to the pipe `error`. */
-static _Noreturn void exec_child(char *const argv[], char *const environment[], int output, int error,
-                                 bool ends_with_us)
+struct child_options {
+        char *const *environment;
+        bool ends_with_us;
+};
+
+static void prepare_child(const void *user)
 {
+        const struct child_options *options = user;
         sigset_t none;
-        int nothing = open("/dev/null", O_RDONLY);
 
         reduce_environment();
         data_unit_apply();
-        for (char *const *e = environment; e != NULL && *e != NULL; e++)
+        for (char *const *e = options->environment; e != NULL && *e != NULL; e++)
                 putenv(*e);
         setsid();
-        if (ends_with_us)
+        if (options->ends_with_us)
                 prctl(PR_SET_PDEATHSIG, SIGTERM);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
         signal(SIGPIPE, SIG_DFL);
-        dup2(nothing, STDIN_FILENO);
-        dup2(output, STDOUT_FILENO);
-        dup2(output, STDERR_FILENO);
         /* Keep the child from inheriting database connections, on which the client libraries do not set
          * close-on-exec. */
         close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
-        execv(argv[0], argv);
-        int why = errno;
-        (void)!write(error, &why, sizeof(why));
-        _exit(127);
 }
 
 /* Starts a program. Returns its process ID, or a negative errno if fork or exec failed. The caller keeps
  * ownership of `output`. */
 static pid_t spawn_process(char *const argv[], char *const environment[], int output, bool ends_with_us)
 {
-        int error[2], why = 0;
-
-        if (pipe2(error, O_CLOEXEC) == -1)
-                return -errno;
-        pid_t pid = fork();
-        if (pid == 0)
-                exec_child(argv, environment, output, error[1], ends_with_us);
-        int fork_error = errno;
-        close(error[1]);
-        if (pid == -1)
-                why = fork_error;
-        else if (read(error[0], &why, sizeof(why)) == sizeof(why))
-                waitpid(pid, NULL, 0);
-        else
-                why = 0;
-        close(error[0]);
-        return why != 0 ? -why : pid;
+        return child_spawn(&(struct child_spawn){.argv = argv,
+                                                 .input = CHILD_DEV_NULL,
+                                                 .output = output,
+                                                 .errors = output,
+                                                 .prepare = prepare_child,
+                                                 .user = &(struct child_options){environment, ends_with_us}});
 }
 
 static int job_start(struct data_job *job, const char *name, char *const argv[], char *const environment[])

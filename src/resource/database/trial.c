@@ -1,14 +1,15 @@
 /* Runs haven-data's own loop on a temporary server (trial.h). */
 #include "resource/database/trial.h"
 
+#include "base/directory.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/iteration.h"
 #include "resource/database/package/unit.h"
 #include "resource/database/process.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -94,19 +95,10 @@ static void kill_and_wait(pid_t pid)
                 waitpid(pid, NULL, 0);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *place)
-{
-        (void)remove(path);
-        return 0;
-}
-
 /* Writes the configuration of the temporary server to `directory`, and returns false if no trial is needed. */
 static bool write_config(struct data_context *d, const char *directory)
 {
-        char path[DATA_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s/config", directory);
-        FILE *file = fopen(path, "we");
+        FILE *file = fopen(PATH_FORMAT("%s/config", directory), "we");
         if (file == NULL)
                 return false;
         bool needed = d->engine->write_trial_config(d, file, directory);
@@ -139,5 +131,5 @@ void data_trial_run(struct data_context *d)
         kill_and_wait(d->server.pid);
         kill_and_wait(d->job.pid);
         kill_and_wait(d->side_job.pid);
-        (void)nftw(directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+        directory_remove_tree(directory);
 }

@@ -2,6 +2,8 @@
  * reflect the writes that DRBD makes below it. */
 #include "resource/database/drbd/drbd.h"
 
+#include "base/cleanup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -25,7 +27,7 @@ static int is_region_zeroed(int fd, off_t at, char *bytes)
 
 int drbd_disk_is_blank(const char *path, bool whole)
 {
-        int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        auto_close int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
                 return -errno;
@@ -38,6 +40,5 @@ int drbd_disk_is_blank(const char *path, bool whole)
                 blank = is_region_zeroed(
                         fd, (size - BLANK_CHECK_BYTES) / DIRECT_IO_ALIGNMENT * DIRECT_IO_ALIGNMENT, bytes);
         free(bytes);
-        close(fd);
         return blank;
 }

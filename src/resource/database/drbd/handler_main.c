@@ -2,6 +2,8 @@
  * (fence-peer), or to report a split brain. The program forwards the request to haven-data (handler_socket.c)
  * and exits with the reply as its status. The kernel acknowledges no writes until it has the reply, so the
  * program keeps retrying, even while haven is being upgraded. */
+#include "base/cleanup.h"
+#include "base/net/socket.h"
 #include "base/text.h"
 
 #include <stdio.h>
@@ -18,19 +20,14 @@
 #define SPLIT_BRAIN_NOTIFY_ATTEMPTS 10 /* Attempts for a notification, which needs no reply. */
 #define EXIT_PEER_STATE_UNKNOWN     1
 
-static int send_request(const char *word, const struct sockaddr_un *address)
+static int send_request(const char *word, const char *path)
 {
-        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-        char answer = 0;
-        ssize_t n = -1;
+        auto_close int fd = socket_connect_unix(path, SOCK_SEQPACKET, SPAN_ZERO);
+        char answer;
 
-        if (fd == -1)
+        if (fd < 0 || send(fd, word, strlen(word), MSG_NOSIGNAL) <= 0 || recv(fd, &answer, 1, 0) != 1)
                 return -1;
-        if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 &&
-            send(fd, word, strlen(word), MSG_NOSIGNAL) > 0)
-                n = recv(fd, &answer, 1, 0);
-        close(fd);
-        return n == 1 ? answer : -1;
+        return answer;
 }
 
 int main(int argc, char **argv)
@@ -44,7 +41,7 @@ int main(int argc, char **argv)
         }
         int tries = strcmp(argv[1], "fence-peer") == 0 ? FENCE_PEER_ATTEMPTS : SPLIT_BRAIN_NOTIFY_ATTEMPTS;
         for (int i = 0; i < tries; i++) {
-                int answer = send_request(argv[1], &address);
+                int answer = send_request(argv[1], address.sun_path);
                 if (answer >= 0)
                         return answer;
                 nanosleep(&pause, NULL);

@@ -3,34 +3,19 @@
  * reply is one byte. */
 #include "resource/database/drbd/drbd.h"
 
-#include "base/text.h"
+#include "base/net/socket.h"
 
-#include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 int drbd_handler_listen(struct drbd_handler_socket *a, const char *path)
 {
-        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        int fd = socket_listen_unix(path, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, DRBD_PENDING_REQUESTS_MAX);
 
-        *a = (struct drbd_handler_socket){.listen_fd = -1};
-        if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
-                return -ENAMETOOLONG;
-        (void)unlink(path);
-        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        if (fd == -1)
-                return -errno;
-        if (bind(fd, (struct sockaddr *)&address, sizeof(address)) == -1 ||
-            listen(fd, DRBD_PENDING_REQUESTS_MAX) == -1) {
-                int error = -errno;
-                close(fd);
-                return error;
-        }
-        a->listen_fd = fd;
-        return 0;
+        *a = (struct drbd_handler_socket){.listen_fd = fd < 0 ? -1 : fd};
+        return fd < 0 ? fd : 0;
 }
 
 /* Reads the request of a new connection. If no request arrives in time, the connection is closed and

@@ -2,6 +2,10 @@
  * needs. */
 #include "resource/database/drbd/drbd.h"
 
+#include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,18 +17,14 @@
 /* A logical volume is a device mapper device whose UUID begins with "LVM-". */
 bool drbd_disk_is_lvm_volume(const char *disk, struct stat *ret_at)
 {
-        char path[64], text[8] = "";
+        char text[8] = "";
 
         if (stat(disk, ret_at) == -1 || !S_ISBLK(ret_at->st_mode))
                 return false;
-        snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/dm/uuid", major(ret_at->st_rdev),
-                 minor(ret_at->st_rdev));
-        FILE *file = fopen(path, "re");
-        if (file == NULL)
-                return false;
-        bool any = fgets(text, sizeof(text), file) != NULL;
-        fclose(file);
-        return any && strncmp(text, "LVM-", 4) == 0;
+        (void)file_read_head(
+                PATH_FORMAT("/sys/dev/block/%u:%u/dm/uuid", major(ret_at->st_rdev), minor(ret_at->st_rdev)),
+                text, sizeof(text));
+        return text_starts_with(text, "LVM-");
 }
 
 bool drbd_volume_parse(const char *text, struct drbd_volume *ret_volume)

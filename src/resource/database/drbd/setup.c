@@ -4,6 +4,7 @@
 
 #include "base/child/run.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -59,13 +60,8 @@ static unsigned detect_module_version(void)
 
         if (access(DRBD_PROC_PATH, F_OK) == -1)
                 drbd_run_program(modprobe, message);
-        FILE *file = fopen(DRBD_PROC_PATH, "re");
-        if (file == NULL)
-                return 0;
-        if (fscanf(file, "version: %u.", &version) != 1)
-                version = 0;
-        fclose(file);
-        return version;
+        (void)file_read_line(DRBD_PROC_PATH, message, sizeof(message));
+        return sscanf(message, "version: %u.", &version) == 1 ? version : 0;
 }
 
 /* Chooses the DRBD peer: of the other nodes in d->settings, the one with the highest index. There can be two
@@ -172,17 +168,14 @@ static int write_config_files(struct data_context *d, struct drbd_setup *m)
  * specifies others. Otherwise drbdadm would detach the old disk while it is in use. */
 static void retain_active_device(struct data_context *d, struct drbd_setup *m)
 {
-        char text[DRBD_RESOURCE_FILE_MAX + 1], path[DATA_PATH_SIZE + 16], device[DATA_PATH_SIZE],
-                disk[DATA_PATH_SIZE];
+        char text[DRBD_RESOURCE_FILE_MAX + 1], device[DATA_PATH_SIZE], disk[DATA_PATH_SIZE];
 
-        text_format(path, sizeof(path), RESOURCE_FILE_DIR "/%s.res", d->settings.resource);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(PATH_FORMAT(RESOURCE_FILE_DIR "/%s.res", d->settings.resource), text,
+                             sizeof(text));
         if (!drbd_resource_file_parse(text, device, disk) ||
             (strcmp(device, m->device) == 0 && strcmp(disk, d->settings.disk) == 0))
                 return;
-        text_format(path, sizeof(path), "/sys/block/%s", strrchr(device, '/') + 1);
-        if (access(path, F_OK) == -1)
+        if (access(PATH_FORMAT("/sys/block/%s", strrchr(device, '/') + 1), F_OK) == -1)
                 return;
         data_log_event(d,
                        "DRBD still uses device %s on disk %s, but haven.conf now specifies "

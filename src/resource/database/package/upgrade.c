@@ -1,11 +1,12 @@
 /* Detects a replaced server program (upgrade.h). */
 #include "resource/database/package/upgrade.h"
 
-#include "base/file.h"
+#include "base/cleanup.h"
+#include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/database/operation.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <limits.h>
 #include <string.h>
@@ -29,30 +30,24 @@ static struct {
 
 static bool is_package_manager_running(void)
 {
-        DIR *proc = opendir("/proc");
-        bool found = false;
+        auto_closedir DIR *proc = opendir("/proc");
+        char name[32];
 
-        for (const struct dirent *e; proc && !found && (e = readdir(proc)) != NULL;) {
-                char path[300], name[32] = "";
-                text_format(path, sizeof(path), "/proc/%s/comm", e->d_name);
-                if (!isdigit((unsigned char)e->d_name[0]) || file_read(path, name, sizeof(name) - 1) <= 0)
-                        continue;
-                name[strcspn(name, "\n")] = '\0';
-                found = text_has_word("dpkg rpm dnf dnf5 dnf-automatic yum zypper", name);
-        }
-        if (proc)
-                closedir(proc);
-        return found;
+        for (pid_t pid; (pid = proc_next_pid(proc));)
+                if (proc_read_name(pid, name, sizeof(name)) &&
+                    text_has_word("dpkg rpm dnf dnf5 dnf-automatic yum zypper", name))
+                        return true;
+        return false;
 }
 
 static void check_program(void)
 {
         static const char suffix[] = " (deleted)";
-        char link[32], *program = upgrade.program;
+        char *program = upgrade.program;
         bool was_replaced = program[0] != '\0';
 
-        text_format(link, sizeof(link), "/proc/%d/exe", (int)upgrade.pid);
-        ssize_t n = readlink(link, program, PATH_MAX - 1) - (ssize_t)strlen(suffix);
+        ssize_t n = readlink(PATH_FORMAT("/proc/%d/exe", (int)upgrade.pid), program, PATH_MAX - 1) -
+                    (ssize_t)strlen(suffix);
         program[n > 0 && memcmp(program + n, suffix, strlen(suffix)) == 0 ? n : 0] = '\0';
         if (program[0] && (!was_replaced || access(program, X_OK) != 0 || is_package_manager_running()))
                 upgrade.quiet_since = data_now_ms();

@@ -4,11 +4,13 @@
 
 #include "base/child/run.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -35,11 +37,7 @@ bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms)
 
 int pg_data_version(const struct data_context *d)
 {
-        char path[DATA_PATH_SIZE + 16], text[16] = "";
-
-        text_format(path, sizeof(path), "%s/PG_VERSION", d->settings.data);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        return n > 0 ? atoi(text) : 0;
+        return (int)file_read_number(PATH_FORMAT("%s/PG_VERSION", d->settings.data), 0);
 }
 
 bool pg_has_data(const struct data_context *d)
@@ -49,15 +47,12 @@ bool pg_has_data(const struct data_context *d)
 
 int pg_check_data_dir(const struct data_context *d)
 {
-        DIR *folder = opendir(d->settings.data);
-        const struct dirent *entry;
+        auto_closedir DIR *folder = opendir(d->settings.data);
         int error = folder != NULL || errno == ENOENT ? 0 : errno;
         bool any = false;
 
-        while (folder != NULL && !any && (entry = readdir(folder)) != NULL)
+        for (const struct dirent *entry; !any && (entry = directory_next(folder));)
                 any = entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0;
-        if (folder != NULL)
-                closedir(folder);
         return error != 0 ? error : any && !pg_has_data(d) ? ENOTEMPTY : 0;
 }
 
@@ -69,7 +64,7 @@ static bool parse_debian_data_path(const struct data_context *d, int *ret_versio
         char rest[DATA_PATH_SIZE];
         int n = 0;
 
-        if (strncmp(d->settings.data, DEBIAN_DATA_ROOT, strlen(DEBIAN_DATA_ROOT)) != 0)
+        if (!text_starts_with(d->settings.data, DEBIAN_DATA_ROOT))
                 return false;
         text_copy(rest, sizeof(rest), d->settings.data + strlen(DEBIAN_DATA_ROOT));
         return sscanf(rest, "%d/%31[^/]%n", ret_version, name, &n) == 2 &&
@@ -264,13 +259,13 @@ void pg_control_read(struct data_context *d)
                 .timeline = parse_numeric_field(message, "Latest checkpoint's TimeLineID"),
                 .min_recovery_lsn = parse_lsn(find_field_value(message, "Minimum recovery ending location")),
                 .min_recovery_timeline = parse_numeric_field(message, "Min recovery ending loc's timeline"),
-                .in_production = strncmp(state, "shut down", strlen("shut down")) != 0,
+                .in_production = !text_starts_with(state, "shut down"),
                 .max_connections = parse_numeric_field(message, "max_connections setting"),
                 .max_workers = parse_numeric_field(message, "max_worker_processes setting"),
                 .max_wal_senders = parse_numeric_field(message, "max_wal_senders setting"),
                 .max_prepared_xacts = parse_numeric_field(message, "max_prepared_xacts setting"),
                 .max_locks = parse_numeric_field(message, "max_locks_per_xact setting"),
-                .wal_minimal = level != NULL && strncmp(level, "minimal", strlen("minimal")) == 0,
+                .wal_minimal = level != NULL && text_starts_with(level, "minimal"),
         };
 }
 
@@ -278,13 +273,11 @@ void pg_control_read(struct data_context *d)
  * because the process ID in an old PID file may have been reused. */
 static bool is_server_process(pid_t pid, const char *data)
 {
-        char path[64], there[PATH_MAX], name[32] = "";
+        char there[PATH_MAX], name[32] = "";
 
-        text_format(path, sizeof(path), "/proc/%d/comm", (int)pid);
-        if (file_read(path, name, sizeof(name) - 1) <= 0 || strncmp(name, "post", 4) != 0)
+        if (!proc_read_name(pid, name, sizeof(name)) || !text_starts_with(name, "post"))
                 return false;
-        text_format(path, sizeof(path), "/proc/%d/cwd", (int)pid);
-        ssize_t n = readlink(path, there, sizeof(there) - 1);
+        ssize_t n = readlink(PATH_FORMAT("/proc/%d/cwd", (int)pid), there, sizeof(there) - 1);
         if (n == -1)
                 return false;
         there[n] = '\0';
@@ -293,16 +286,12 @@ static bool is_server_process(pid_t pid, const char *data)
 
 static bool has_server_process(const char *data)
 {
-        DIR *proc = opendir("/proc");
-        const struct dirent *entry;
-        bool any = false;
+        auto_closedir DIR *proc = opendir("/proc");
 
-        while (proc != NULL && !any && (entry = readdir(proc)) != NULL)
-                any = isdigit((unsigned char)entry->d_name[0]) &&
-                      is_server_process((pid_t)atoi(entry->d_name), data);
-        if (proc != NULL)
-                closedir(proc);
-        return any;
+        for (pid_t pid; (pid = proc_next_pid(proc));)
+                if (is_server_process(pid, data))
+                        return true;
+        return false;
 }
 
 static void watch_server_exit(struct data_context *d, pid_t pid)
@@ -317,15 +306,13 @@ static void watch_server_exit(struct data_context *d, pid_t pid)
 void pg_read_pid_file(struct data_context *d)
 {
         struct pg_postmaster *r = &pg_get_engine(d)->postmaster;
-        char path[DATA_PATH_SIZE + 32], data[PATH_MAX], text[2048], *line[8] = {0}, *at = text;
+        char data[PATH_MAX], text[2048], *line[8] = {0}, *at = text;
         struct pg_postmaster was = *r;
 
         *r = (struct pg_postmaster){0};
         if (realpath(d->settings.data, data) == NULL)
                 text_copy(data, sizeof(data), d->settings.data);
-        text_format(path, sizeof(path), "%s/postmaster.pid", data);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text));
         for (size_t i = 0; i < ARRAY_SIZE(line); i++)
                 line[i] = at == NULL ? NULL : strsep(&at, "\n");
         pid_t pid = line[0] == NULL ? 0 : (pid_t)atoi(line[0]);

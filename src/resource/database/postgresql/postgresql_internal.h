@@ -499,7 +499,6 @@ char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,
                                char to[static PG_PATH_SIZE]);
 /* Returns true only if the file is known not to exist. */
 bool pg_is_file_absent(const char *path);
-int pg_fsync_path(const char *path);
 int pg_fsync_parent(const char *path);
 int pg_touch_file(const char *path);
 int pg_make_directory(const char *path);

@@ -3,6 +3,8 @@
 
 #include "base/child/run.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/postgresql/environment.h"
@@ -149,7 +151,7 @@ static void rotate_log(const struct pg_engine *pg)
 {
         char old[sizeof(pg->install.log) + 4];
 
-        if (strncmp(pg->install.log, "/var/log/", 9) == 0 || get_file_size(pg->install.log) < LOG_SIZE_MAX)
+        if (text_starts_with(pg->install.log, "/var/log/") || get_file_size(pg->install.log) < LOG_SIZE_MAX)
                 return;
         text_format(old, sizeof(old), "%s.1", pg->install.log);
         (void)rename(pg->install.log, old);
@@ -336,7 +338,7 @@ enum data_step_result pg_start_as_primary(struct data_context *d)
         }
         int r = pg_create_marker(d, PG_MARKER_PROMOTING);
         if (r == 0)
-                r = pg_fsync_path(d->settings.data);
+                r = file_sync(d->settings.data);
         /* Remove recovery.signal too. The promotion of a restored backup leaves it behind, and it would begin
          * another recovery. */
         if (r == 0 && unlink(pg_data_path(d, "recovery.signal", path)) == -1 && errno != ENOENT)
@@ -396,18 +398,17 @@ static bool checkpoint_before_stop(struct data_context *d)
  * has reached the replicas when no WAL sender is left. */
 bool pg_is_shutdown_complete(const struct data_context *d)
 {
-        char path[64], children[4096] = "", title[8192], *at = children, *child;
+        char children[4096] = "", title[8192], *at = children, *child;
         pid_t pid = pg_get_engine(d)->postmaster.pid;
         uint64_t checkpoint;
         uint32_t state;
 
-        text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)pid, (int)pid);
         if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN ||
-            file_read(path, children, sizeof(children) - 1) < 0)
+            file_read(PATH_FORMAT("/proc/%d/task/%d/children", (int)pid, (int)pid), children,
+                      sizeof(children) - 1) < 0)
                 return false;
         while ((child = strsep(&at, " ")) != NULL) {
-                text_format(path, sizeof(path), "/proc/%d/cmdline", atoi(child));
-                ssize_t n = file_read(path, title, sizeof(title) - 1);
+                ssize_t n = file_read(PATH_FORMAT("/proc/%d/cmdline", atoi(child)), title, sizeof(title) - 1);
                 title[n > 0 ? n : 0] = '\0';
                 if ((n < 0 && n != -ENOENT && n != -ESRCH) || strstr(title, "walsender") != NULL)
                         return false;

@@ -1,14 +1,16 @@
 /* Probes the PostgreSQL server for hangs and errors, and terminates the sessions that block replay or a shutdown. */
 #include "resource/database/postgresql/sessions.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/hang_detection.h"
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,16 +27,7 @@
 
 static bool read_process_title(pid_t pid, char title[static PROCESS_TITLE_MAX])
 {
-        char path[64];
-
-        text_format(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd == -1)
-                return false;
-        ssize_t n = read(fd, title, PROCESS_TITLE_MAX - 1);
-        close(fd);
-        title[n > 0 ? n : 0] = '\0';
-        return n > 0;
+        return file_read_head(PATH_FORMAT("/proc/%d/cmdline", pid), title, PROCESS_TITLE_MAX) > 0;
 }
 
 /* Returns the space-separated process IDs of the postmaster's children, to be read with next_child(). The
@@ -43,11 +36,9 @@ static char *list_children(struct data_context *d)
 {
         static char children[1 << 17];
         pid_t server = pg_get_engine(d)->postmaster.pid;
-        char path[64];
 
-        text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)server, (int)server);
-        ssize_t n = file_read(path, children, sizeof(children) - 1);
-        children[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(PATH_FORMAT("/proc/%d/task/%d/children", (int)server, (int)server), children,
+                             sizeof(children));
         return children;
 }
 
@@ -132,16 +123,15 @@ static void probe_tablespaces(const struct data_context *d)
 {
         char path[PG_PATH_SIZE];
         size_t n = strlen(pg_data_path(d, "pg_tblspc/", path));
-        DIR *links = opendir(path);
+        auto_closedir DIR *links = opendir(path);
 
         if (links == NULL)
                 return;
-        for (const struct dirent *e; (e = readdir(links)) != NULL;)
+        for (const struct dirent *e; (e = directory_next(links));)
                 if (e->d_name[0] != '.') {
                         text_copy(path + n, sizeof(path) - n, e->d_name);
                         data_hang_probe_disk(path, TABLESPACE_DEPTH);
                 }
-        closedir(links);
 }
 
 bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE])

@@ -8,9 +8,14 @@
 #include "resource/database/mariadb/clone/encrypted_stream.h"
 #include "resource/database/mariadb/directory.h"
 
+#include "base/child/process.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/io.h"
 #include "base/net/ip.h"
+#include "base/net/socket.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -25,7 +30,6 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -78,6 +82,12 @@ static const char *consume_secret_from_env(void)
         return secret;
 }
 
+static void prepare_child(const void *user)
+{
+        prctl(PR_SET_PDEATHSIG, SIGTERM);
+        signal(SIGPIPE, SIG_DFL);
+}
+
 /* Starts a program with one end of a pipe as its descriptor `fd`, and returns the other end. */
 static int spawn_with_pipe(char *const argv[], int fd, pid_t *ret_pid)
 {
@@ -86,28 +96,14 @@ static int spawn_with_pipe(char *const argv[], int fd, pid_t *ret_pid)
 
         if (pipe2(ends, O_CLOEXEC) == -1)
                 exit_with_error("cannot run %s: %s", argv[0], data_error_text(errno));
-        *ret_pid = fork();
-        if (*ret_pid == -1)
-                exit_with_error("cannot run %s: %s", argv[0], data_error_text(errno));
-        if (*ret_pid == 0) {
-                prctl(PR_SET_PDEATHSIG, SIGTERM);
-                signal(SIGPIPE, SIG_DFL);
-                dup2(ends[writes ? 1 : 0], fd);
-                execv(argv[0], argv);
-                fprintf(stderr, "cannot run %s: %s\n", argv[0], strerror(errno));
-                _exit(127);
-        }
+        *ret_pid = child_spawn(&(struct child_spawn){.argv = argv,
+                                                     .input = writes ? 0 : ends[0],
+                                                     .output = writes ? ends[1] : 0,
+                                                     .prepare = prepare_child});
+        if (*ret_pid < 0)
+                exit_with_error("cannot run %s: %s", argv[0], data_error_text(-*ret_pid));
         close(ends[writes ? 1 : 0]);
         return ends[writes ? 0 : 1];
-}
-
-static int wait_for_child(pid_t pid)
-{
-        int status = 0;
-
-        while (waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        return status;
 }
 
 static void exit_if_program_failed(const char *program, int status)
@@ -135,32 +131,26 @@ static uint64_t get_free_space(const char *directory)
 
 /* Sending. */
 
-static struct sockaddr_storage parse_address(const char *address, const char *port, socklen_t *ret_size)
+/* Returns the port. */
+static uint16_t parse_address(const char *address, const char *port, struct ip *ret_ip)
 {
-        struct sockaddr_storage to;
-        struct ip ip;
-
-        if (ip_parse(address, &ip) != 0)
+        if (ip_parse(address, ret_ip) != 0)
                 exit_with_error("%s is not a valid IP address", address);
         if (atoi(port) <= 0 || atoi(port) > UINT16_MAX)
                 exit_with_error("%s is not a valid port", port);
-        *ret_size = ip_to_sockaddr(&ip, (uint16_t)atoi(port), &to);
-        return to;
+        return (uint16_t)atoi(port);
 }
 
 static int connect_to_receiver(const char *address, const char *port)
 {
-        socklen_t size;
-        struct sockaddr_storage to = parse_address(address, port, &size);
-        struct timeval timeout = {.tv_sec = 5};
-        int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        struct ip to;
+        uint16_t number = parse_address(address, port, &to);
+        int fd = socket_connect_tcp(NULL, &to, number, span_s(5));
 
-        if (fd != -1)
-                setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-        if (fd == -1 || connect(fd, (struct sockaddr *)&to, size) == -1)
+        if (fd < 0)
                 exit_with_error(
                         "cannot connect to the replica at %s port %s: %s; check the firewall between the nodes",
-                        address, port, strerror(errno));
+                        address, port, strerror(-fd));
         return fd;
 }
 
@@ -209,7 +199,7 @@ static void send_copy(char **argument)
                         argument[0]);
         int from = spawn_with_pipe(program, STDOUT_FILENO, &pid);
         send_backup_stream(&s, from);
-        exit_if_program_failed(program[0], wait_for_child(pid));
+        exit_if_program_failed(program[0], child_wait(pid));
         if (!maria_stream_send(&s, "", 0, true))
                 exit_with_error("lost the connection to the replica: %s", strerror(errno));
 }
@@ -218,17 +208,15 @@ static void send_copy(char **argument)
 
 static int open_listener(const char *address, const char *port)
 {
-        socklen_t size;
-        struct sockaddr_storage at = parse_address(address, port, &size);
+        struct ip at;
+        uint16_t number = parse_address(address, port, &at);
         /* The socket is nonblocking, so that accept() does not block if a client has already disconnected. */
-        int fd = socket(at.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), yes = 1;
+        int fd = socket_listen_tcp(&at, number, 8);
 
-        if (fd != -1)
-                setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-        if (fd == -1 || bind(fd, (struct sockaddr *)&at, size) == -1 || listen(fd, 8) == -1)
+        if (fd < 0)
                 exit_with_error(
                         "cannot listen on %s port %s to receive the data: %s; check that this node has that address and that the port is free",
-                        address, port, strerror(errno));
+                        address, port, strerror(-fd));
         return fd;
 }
 
@@ -305,14 +293,14 @@ struct clone_paths {
 
 static void make_directory(const char *path)
 {
-        if (mkdir(path, 0700) == -1 && errno != EEXIST)
+        if (directory_create(path, 0700) < 0)
                 exit_with_error("cannot create the directory %s: %s", path, data_error_text(errno));
 }
 
 static void remove_old_data(const char *data)
 {
         char path[PATH_BUFFER_SIZE];
-        DIR *dir = opendir(data);
+        auto_closedir DIR *dir = opendir(data);
 
         /* First delete the file that marks the data as belonging to the group, so that partly deleted data is
          * never mistaken for a valid copy. */
@@ -321,9 +309,8 @@ static void remove_old_data(const char *data)
                 exit_with_error("cannot delete %s: %s", path, data_error_text(errno));
         text_format(path, sizeof(path), "%s/" PRIVATE_DIR, data);
         (void)maria_dir_sync(path);
-        for (struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
-                if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
-                    strcmp(e->d_name, PRIVATE_DIR) == 0 || strcmp(e->d_name, "lost+found") == 0)
+        for (const struct dirent *e; (e = directory_next(dir));) {
+                if (strcmp(e->d_name, PRIVATE_DIR) == 0 || strcmp(e->d_name, "lost+found") == 0)
                         continue;
                 text_format(path, sizeof(path), "%s/%s", data, e->d_name);
                 if (e->d_type == DT_DIR)
@@ -331,8 +318,6 @@ static void remove_old_data(const char *data)
                 if (remove(path) == -1 && errno != EBUSY)
                         exit_with_error("cannot delete %s: %s", path, data_error_text(errno));
         }
-        if (dir != NULL)
-                closedir(dir);
 }
 
 /* Frees space for a copy of `size` bytes, or exits if that is impossible. The current data is deleted only if
@@ -403,11 +388,10 @@ static unsigned parse_version(const char *text, const char *before, char release
 static unsigned read_backup_version(const char *directory, char release[static 32])
 {
         static const char *const names[] = {"mariadb_backup_info", "xtrabackup_info"};
-        char path[PATH_BUFFER_SIZE + 32], text[4096];
+        char text[4096];
 
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-                text_format(path, sizeof(path), "%s/%s", directory, names[i]);
-                ssize_t n = file_read(path, text, sizeof(text) - 1);
+                ssize_t n = file_read(PATH_FORMAT("%s/%s", directory, names[i]), text, sizeof(text) - 1);
                 text[n < 0 ? 0 : n] = '\0';
                 if (n > 0)
                         return parse_version(text, "server_version = ", release);
@@ -426,7 +410,7 @@ static unsigned query_program_version(char *program, char release[static 32])
 
         text[n > 0 ? n : 0] = '\0';
         close(from);
-        wait_for_child(pid);
+        child_wait(pid);
         return parse_version(text, "MariaDB server ", release);
 }
 
@@ -440,7 +424,7 @@ static void prepare_backup(const char *directory, char *program)
 
         text_format(target, sizeof(target), "--target-dir=%s", directory);
         close(spawn_with_pipe(argv, STDIN_FILENO, &pid));
-        int status = wait_for_child(pid);
+        int status = child_wait(pid);
         if (WIFEXITED(status) && WEXITSTATUS(status) != 0) {
                 unsigned here = query_program_version(program, ours);
                 if (here != 0 && read_backup_version(directory, theirs) > here) {
@@ -477,7 +461,7 @@ static void receive_copy(char **argument)
         int to = spawn_with_pipe(unpack, STDIN_FILENO, &pid);
         receive_backup_stream(&s, to);
         close(to);
-        exit_if_program_failed(unpack[0], wait_for_child(pid));
+        exit_if_program_failed(unpack[0], child_wait(pid));
         print_status("running mariabackup --prepare");
         prepare_backup(p.new_dir, argument[5]);
         int fd = open(p.new_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

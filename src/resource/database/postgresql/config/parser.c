@@ -3,6 +3,7 @@
 #include "resource/database/postgresql/config/parser.h"
 
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -40,15 +41,11 @@ static const char *const legacy_names[] = {"hba_file",
 
 char *pg_conf_load_text(const char *path)
 {
-        char *text = malloc(FILE_SIZE_MAX + 1);
-        ssize_t n = text == NULL ? -ENOMEM : file_read(path, text, FILE_SIZE_MAX);
+        char *text;
+        ssize_t n = file_read_all(path, FILE_SIZE_MAX, &text);
 
-        if (n < 0) {
-                free(text);
+        if (n < 0)
                 errno = (int)-n;
-                return NULL;
-        }
-        text[n] = '\0';
         return text;
 }
 
@@ -221,10 +218,7 @@ bool pg_conf_is_role_parameter(const char *name)
 
 static bool is_legacy_haven_parameter(const char *name)
 {
-        for (size_t i = 0; i < ARRAY_SIZE(legacy_names); i++)
-                if (strcmp(name, legacy_names[i]) == 0)
-                        return true;
-        return false;
+        return text_index(name, legacy_names, ARRAY_SIZE(legacy_names)) >= 0;
 }
 
 void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)

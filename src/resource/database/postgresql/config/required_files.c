@@ -2,6 +2,8 @@
  * when it starts, so its own check of the configuration does not notice that they are missing. */
 #include "resource/database/postgresql/config/settings.h"
 
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -101,8 +103,8 @@ static const char *library_directory(const struct data_context *d)
 static bool is_library_missing(const struct data_context *d, const char *name)
 {
         const char *search = pg_conf_value(&pg_get_engine(d)->files.conf, "dynamic_library_path", "$libdir");
-        bool in_libdir = strncmp(name, LIBDIR_PREFIX, strlen(LIBDIR_PREFIX)) == 0;
-        char path[PG_PATH_SIZE], with_suffix[PG_PATH_SIZE + 4];
+        bool in_libdir = text_starts_with(name, LIBDIR_PREFIX);
+        char path[PG_PATH_SIZE];
 
         if (name[0] == '/')
                 text_copy(path, sizeof(path), name);
@@ -112,8 +114,7 @@ static bool is_library_missing(const struct data_context *d, const char *name)
                             in_libdir ? name + strlen(LIBDIR_PREFIX) : name);
         else
                 return false;
-        text_format(with_suffix, sizeof(with_suffix), "%s.so", path);
-        return pg_is_file_absent(path) && pg_is_file_absent(with_suffix);
+        return pg_is_file_absent(path) && pg_is_file_absent(PATH_FORMAT("%s.so", path));
 }
 
 bool pg_find_missing_file(const struct data_context *d, char to[static DATA_TEXT_SIZE])

@@ -2,7 +2,10 @@
  * can replicate as it is, must be rewound to where the histories diverge, or needs a new copy. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/postgresql/replication/history_check.h"
 
@@ -107,14 +110,13 @@ static uint32_t find_local_timeline(const struct data_context *d, uint64_t posit
 {
         char path[DATA_PATH_SIZE + 16], piece[17];
         uint32_t timeline = 1;
-        const struct dirent *entry;
         uint64_t segment = (position - 1) / segment_size, each = 0x100000000 / segment_size;
 
         text_format(path, sizeof(path), "%s/pg_wal", d->settings.data);
         text_format(piece, sizeof(piece), "%08X%08X", (unsigned int)(segment / each),
                     (unsigned int)(segment % each));
-        DIR *wal = opendir(path);
-        while (wal != NULL && (entry = readdir(wal)) != NULL) {
+        auto_closedir DIR *wal = opendir(path);
+        for (const struct dirent *entry; (entry = directory_next(wal));) {
                 char digits[9];
 
                 if (strlen(entry->d_name) != SEGMENT_NAME_LENGTH || strcmp(entry->d_name + 8, piece) != 0)
@@ -123,8 +125,6 @@ static uint32_t find_local_timeline(const struct data_context *d, uint64_t posit
                 uint32_t t = (uint32_t)strtoul(digits, NULL, 16);
                 timeline = t > timeline ? t : timeline;
         }
-        if (wal != NULL)
-                closedir(wal);
         return timeline;
 }
 
@@ -296,12 +296,11 @@ static size_t read_last_wal_page(const struct data_context *d, uint32_t timeline
                                  uint64_t segment_size, char to[static COMPARED_PAGE_SIZE],
                                  uint64_t *ret_start)
 {
-        char name[PG_WAL_NAME_SIZE], path[PG_PATH_SIZE];
+        char name[PG_WAL_NAME_SIZE];
         uint64_t start = (position - 1) / COMPARED_PAGE_SIZE * COMPARED_PAGE_SIZE, address;
 
         format_segment_name(timeline, start, segment_size, name);
-        text_format(path, sizeof(path), "%s/pg_wal/%s", d->settings.data, name);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        int fd = open(PATH_FORMAT("%s/pg_wal/%s", d->settings.data, name), O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return 0;
         bool used = false;
@@ -558,8 +557,6 @@ static bool has_timeline_diverged(struct data_context *d)
 
 bool pg_repair_timeline_history(struct data_context *d)
 {
-        char path[2 * DATA_PATH_SIZE];
-        const struct dirent *entry;
         bool any = false;
 
         if (!has_timeline_diverged(d))
@@ -568,19 +565,15 @@ bool pg_repair_timeline_history(struct data_context *d)
                 pg_get_engine(d)->needs_clone = true;
                 return true;
         }
-        text_format(path, sizeof(path), "%s/pg_wal", d->settings.data);
-        DIR *wal = opendir(path);
-        while (wal != NULL && (entry = readdir(wal)) != NULL) {
+        auto_closedir DIR *wal = opendir(PATH_FORMAT("%s/pg_wal", d->settings.data));
+        for (const struct dirent *entry; (entry = directory_next(wal));) {
                 char *end;
                 unsigned long timeline = strtoul(entry->d_name, &end, 16);
 
                 if (end != entry->d_name + 8 || strcmp(end, ".history") != 0 ||
                     timeline <= pg_get_engine(d)->control.timeline)
                         continue;
-                text_format(path, sizeof(path), "%s/pg_wal/%s", d->settings.data, entry->d_name);
-                any |= unlink(path) == 0;
+                any |= unlink(PATH_FORMAT("%s/pg_wal/%s", d->settings.data, entry->d_name)) == 0;
         }
-        if (wal != NULL)
-                closedir(wal);
         return any;
 }

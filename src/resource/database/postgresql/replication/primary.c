@@ -3,6 +3,7 @@
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -311,10 +312,8 @@ static void set_primary_status(struct data_context *d, uint64_t nodes)
 static void run_post_promotion_tasks(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char path[DATA_PATH_SIZE + 32];
 
-        text_format(path, sizeof(path), "%s/standby.signal", d->settings.data);
-        if (access(path, F_OK) == -1)
+        if (access(PATH_FORMAT("%s/standby.signal", d->settings.data), F_OK) == -1)
                 pg_create_standby_signal(d);
         if (!pg->post_promotion_done && data_now_ms() >= pg->housekeeping_not_before) {
                 pg_slots_maintain(d);

@@ -5,6 +5,8 @@
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/storage/layout.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -25,16 +27,9 @@
 
 static bool is_directory_empty(const char *path)
 {
-        DIR *folder = opendir(path);
-        const struct dirent *entry;
-        int entries = 0;
+        auto_closedir DIR *dir = opendir(path);
 
-        if (folder == NULL)
-                return errno == ENOENT;
-        while (entries < 3 && (entry = readdir(folder)) != NULL)
-                entries++;
-        closedir(folder);
-        return entries < 3; /* Only "." and "..". */
+        return dir == NULL ? errno == ENOENT : directory_next(dir) == NULL;
 }
 
 /* Extracts the last error message, such as "pg_rewind: error: ...", from the job's output. */

@@ -5,6 +5,8 @@
 #include "resource/database/postgresql/storage/backup_manifest.h"
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -72,7 +74,7 @@ bool pg_manifest_is_current(const struct data_context *d)
 static void link_mapped_tablespaces(const struct data_context *d)
 {
         char path[PG_PATH_SIZE], line[PG_PATH_SIZE], link[2 * PG_PATH_SIZE];
-        FILE *map = fopen(pg_data_path(d, "tablespace_map", path), "re");
+        auto_fclose FILE *map = file_open_stream(pg_data_path(d, "tablespace_map", path));
 
         while (map != NULL && fgets(line, sizeof(line), map) != NULL) {
                 size_t digits = strspn(line, "0123456789"), n = 0;
@@ -86,8 +88,6 @@ static void link_mapped_tablespaces(const struct data_context *d)
                 (void)unlink(link);
                 (void)!symlink(path, link); /* pg_verifybackup reports the files that it cannot reach. */
         }
-        if (map != NULL)
-                fclose(map);
 }
 
 struct argument_list {
@@ -128,8 +128,8 @@ static void ignore_other_entries(const struct data_context *d, struct argument_l
 {
         static const char key[] = "\"Path\": \"";
         char path[PG_PATH_SIZE], line[2 * PG_PATH_SIZE];
-        FILE *manifest = fopen(pg_data_path(d, MANIFEST_FILE, path), "re");
-        DIR *dir = opendir(d->settings.data);
+        auto_fclose FILE *manifest = file_open_stream(pg_data_path(d, MANIFEST_FILE, path));
+        auto_closedir DIR *dir = opendir(d->settings.data);
 
         while (manifest != NULL && fgets(line, sizeof(line), manifest) != NULL) {
                 const char *name = strstr(line, key);
@@ -138,13 +138,8 @@ static void ignore_other_entries(const struct data_context *d, struct argument_l
                         ignore_unless_database_entry(list, name + strlen(key),
                                                      strcspn(name + strlen(key), "/\""));
         }
-        for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
-                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-                        ignore_unless_database_entry(list, e->d_name, strlen(e->d_name));
-        if (manifest != NULL)
-                fclose(manifest);
-        if (dir != NULL)
-                closedir(dir);
+        for (const struct dirent *e; (e = directory_next(dir));)
+                ignore_unless_database_entry(list, e->d_name, strlen(e->d_name));
 }
 
 bool pg_manifest_start_verification(struct data_context *d)

@@ -1,6 +1,8 @@
 /* Chooses and checks the directories that receive a new copy of the PostgreSQL primary (layout.h). */
 #include "resource/database/postgresql/storage/layout.h"
 
+#include "base/directory.h"
+#include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -44,11 +46,7 @@ static PGresult *query_tablespaces(struct data_context *d)
  * positive errno. */
 static int create_writable_directory(char *path, mode_t mode)
 {
-        for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-                *slash = '\0';
-                (void)mkdir(path, 0755);
-                *slash = '/';
-        }
+        directory_create_parents(path);
         (void)mkdir(path, mode);
         return access(path, W_OK | X_OK) == 0 ? 0 : errno;
 }
@@ -281,5 +279,5 @@ void pg_copy_symlinks_to_clone(const struct data_context *d)
                 (void)!symlink(target, link); /* If the copy already has this file, it takes precedence. */
         }
         closedir(dir);
-        (void)pg_fsync_path(made);
+        (void)file_sync(made);
 }

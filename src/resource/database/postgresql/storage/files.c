@@ -2,6 +2,7 @@
  * a negative errno. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -50,23 +51,13 @@ bool pg_is_file_absent(const char *path)
         return access(path, F_OK) == -1 && errno == ENOENT;
 }
 
-int pg_fsync_path(const char *path)
-{
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        int r = fd == -1 || fsync(fd) == -1 ? -errno : 0;
-
-        if (fd != -1)
-                close(fd);
-        return r;
-}
-
 int pg_fsync_parent(const char *path)
 {
         char parent[PG_PATH_SIZE];
 
         text_copy(parent, sizeof(parent), path);
         strrchr(parent, '/')[1] = '\0';
-        return pg_fsync_path(parent);
+        return file_sync(parent);
 }
 
 int pg_touch_file(const char *path)

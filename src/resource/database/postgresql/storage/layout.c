@@ -3,7 +3,11 @@
  * (layout.h). Functions that return int return 0 or a negative errno. */
 #include "resource/database/postgresql/storage/layout.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -34,11 +38,6 @@ struct linked_dir {
         char journal[PG_PATH_SIZE];
         char prefix[16]; /* Prefix of a tablespace's directory for this major version; "" for the WAL. */
 };
-
-static bool starts_with(const char *text, const char *prefix)
-{
-        return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 static bool is_number(const char *text)
 {
@@ -104,11 +103,10 @@ bool pg_is_inside_data_dir(const struct data_context *d, const char *path)
 
 static bool device_differs_from_parent(const char *path)
 {
-        char parent[PG_PATH_SIZE + 4];
         struct stat here, above;
 
-        text_format(parent, sizeof(parent), "%s/..", path);
-        return stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
+        return stat(path, &here) == 0 && stat(PATH_FORMAT("%s/..", path), &above) == 0 &&
+               here.st_dev != above.st_dev;
 }
 
 /* statx() is preferred, because comparing device numbers misses a bind mount, and wrongly reports a btrfs
@@ -137,8 +135,8 @@ static const char *find_alt_dir_suffix(const char *path)
         const char *kind = suffix + strlen(ALT_DIR_INFIX), *dot = strchr(kind, '.');
         if (dot == NULL)
                 return is_number(kind) || strcmp(kind, "old") == 0 ? suffix : NULL;
-        bool is_known = starts_with(kind, "old.") || starts_with(kind, ALT_DIR_KIND_NEW ".") ||
-                        starts_with(kind, ALT_DIR_KIND_DISCARDED ".");
+        bool is_known = text_starts_with(kind, "old.") || text_starts_with(kind, ALT_DIR_KIND_NEW ".") ||
+                        text_starts_with(kind, ALT_DIR_KIND_DISCARDED ".");
         return is_known && is_number(dot + 1) ? suffix : NULL;
 }
 
@@ -146,8 +144,8 @@ static bool is_temporary_alt_dir(const char *path)
 {
         const char *suffix = find_alt_dir_suffix(path);
 
-        return suffix != NULL && (starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_NEW) ||
-                                  starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_DISCARDED));
+        return suffix != NULL && (text_starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_NEW) ||
+                                  text_starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_DISCARDED));
 }
 
 static void strip_alt_dir_suffix(const char *path, char to[static PG_PATH_SIZE])
@@ -165,12 +163,10 @@ static void strip_alt_dir_suffix(const char *path, char to[static PG_PATH_SIZE])
 
 static bool can_create_sibling_dir(const char *home)
 {
-        char parent[PG_PATH_SIZE + 4];
         struct stat st;
 
-        text_format(parent, sizeof(parent), "%s/..", home);
         return lstat(home, &st) == 0 && S_ISDIR(st.st_mode) && !pg_is_mount_point(home) &&
-               !device_differs_from_parent(home) && access(parent, W_OK | X_OK) == 0 &&
+               !device_differs_from_parent(home) && access(PATH_FORMAT("%s/..", home), W_OK | X_OK) == 0 &&
                strcmp(strrchr(home, '/') + 1, NESTED_ALT_DIR_NAME) != 0;
 }
 
@@ -252,13 +248,13 @@ static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
         size_t digits = strspn(entry, DIGITS "ABCDEF");
 
         if (p->prefix[0] != '\0')
-                return starts_with(entry, p->prefix) && is_number(entry + strlen(p->prefix));
+                return text_starts_with(entry, p->prefix) && is_number(entry + strlen(p->prefix));
         for (size_t i = 0; i < ARRAY_SIZE(in_wal); i++)
                 if (strcmp(entry, in_wal[i]) == 0)
                         return true;
         return (digits == 24 && (entry[digits] == '\0' || entry[digits] == '.')) ||
-               (digits == 8 && strcmp(entry + digits, ".history") == 0) || starts_with(entry, "xlogtemp.") ||
-               starts_with(entry, "pgsql_tmp.haven-");
+               (digits == 8 && strcmp(entry + digits, ".history") == 0) ||
+               text_starts_with(entry, "xlogtemp.") || text_starts_with(entry, "pgsql_tmp.haven-");
 }
 
 /* Returns true if the WAL or tablespace `p` can be moved into `directory`, which must not have such files
@@ -266,27 +262,25 @@ static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
  * because pg_rewind deletes everything that the primary does not have. */
 static bool is_destination_free(const struct linked_dir *p, const char *directory)
 {
-        DIR *dir = opendir(directory);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(directory);
         char path[2 * PG_PATH_SIZE];
         bool occupied = false;
 
         if (dir == NULL)
                 return errno == ENOENT;
-        while (!occupied && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; !occupied && (entry = directory_next(dir));) {
                 text_format(path, sizeof(path), "%s/%s", directory, entry->d_name);
                 occupied = entry_belongs_to_dir(p, entry->d_name) ||
                            (find_alt_dir_suffix(path) != NULL && !is_temporary_alt_dir(path) &&
                             strcmp(path, p->target) != 0);
         }
-        closedir(dir);
         return !occupied;
 }
 
 static int move_files(const struct linked_dir *p, const char *from, const char *to)
 {
         char target[2 * PG_PATH_SIZE];
-        DIR *dir = opendir(from);
+        auto_closedir DIR *dir = opendir(from);
         int r = dir == NULL ? -errno : 0;
 
         while (dir != NULL && r == 0) {
@@ -304,11 +298,9 @@ static int move_files(const struct linked_dir *p, const char *from, const char *
                 else if (renameat(dirfd(dir), entry->d_name, AT_FDCWD, target) == -1)
                         r = -errno;
         }
-        if (dir != NULL)
-                closedir(dir);
         if (r == 0)
-                r = pg_fsync_path(to);
-        return r != 0 ? r : pg_fsync_path(from);
+                r = file_sync(to);
+        return r != 0 ? r : file_sync(from);
 }
 
 static bool has_unfinished_move(const struct linked_dir *p)
@@ -549,15 +541,14 @@ size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_pat
                                     size_t maximum)
 {
         char record[PG_PATH_SIZE];
-        DIR *dir = opendir(build_state_path(d, "", record));
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(build_state_path(d, "", record));
         size_t n = 0;
 
-        while (dir != NULL && n < maximum && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; n < maximum && (entry = directory_next(dir));) {
                 const char *dot = strchr(entry->d_name, '.');
                 char *path = ret_paths[n];
 
-                if (!starts_with(entry->d_name, TEMP_DIR_RECORD_PREFIX) || dot == NULL)
+                if (!text_starts_with(entry->d_name, TEMP_DIR_RECORD_PREFIX) || dot == NULL)
                         continue;
                 bool is_valid = (is_number(dot + 1) || strcmp(dot + 1, PG_WAL_LINK) == 0) &&
                                 read_recorded_path(build_state_path(d, entry->d_name, record), path) == 0 &&
@@ -567,7 +558,5 @@ size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_pat
                 else if (is_valid && !may_directory_be_in_use(d, dot + 1, path))
                         n++;
         }
-        if (dir != NULL)
-                closedir(dir);
         return n;
 }

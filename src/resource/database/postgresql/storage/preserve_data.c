@@ -178,7 +178,7 @@ bool pg_save_config_and_wal(struct data_context *d, uint64_t fork)
         if (r == 0 && fork != UINT64_MAX)
                 r = save_wal(d, fork, pg->saved_dir);
         if (r == 0)
-                r = pg_fsync_path(pg->saved_dir);
+                r = file_sync(pg->saved_dir);
         if (r != 0) {
                 data_set_status(
                         d,

@@ -13,7 +13,11 @@
  * haven. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -63,23 +67,20 @@ static int for_each_subdirectory(const char *path, const char *prefix, int depth
                                  void *user)
 {
         char below[PG_PATH_SIZE];
-        DIR *dir = opendir(path);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(path);
         int r = 0;
 
         if (dir == NULL)
                 return errno == ENOENT ? 0 : -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
 
-                if (depth == 2 ? strncmp(name, prefix, strlen(prefix)) != 0
-                               : name[strspn(name, "0123456789")] != '\0')
+                if (depth == 2 ? !text_starts_with(name, prefix) : name[strspn(name, "0123456789")] != '\0')
                         continue;
                 join_path(path, name, below);
                 r = depth == 1 ? visit(below, user)
                                : for_each_subdirectory(below, prefix, depth - 1, visit, user);
         }
-        closedir(dir);
         return r;
 }
 
@@ -101,26 +102,22 @@ static int compare_numbers(const void *a, const void *b)
 
 int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count)
 {
-        DIR *dir = opendir(directory);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
         *ret_numbers = NULL;
         *ret_count = 0;
         if (dir == NULL)
                 return errno == ENOENT ? 0 : -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 if (!is_init_fork(entry->d_name))
                         continue;
-                unsigned long *more = reallocarray(*ret_numbers, *ret_count + 1, sizeof(*more));
-                if (more == NULL) {
+                unsigned long *number = ARRAY_APPEND(*ret_numbers, *ret_count);
+                if (number == NULL)
                         r = -ENOMEM;
-                        continue;
-                }
-                *ret_numbers = more;
-                more[(*ret_count)++] = strtoul(entry->d_name, NULL, 10);
+                else
+                        *number = strtoul(entry->d_name, NULL, 10);
         }
-        closedir(dir);
         if (*ret_count > 1)
                 qsort(*ret_numbers, *ret_count, sizeof(**ret_numbers), compare_numbers);
         return r;
@@ -130,13 +127,12 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
                                           const unsigned long *numbers, size_t count)
 {
         char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
-        DIR *dir = opendir(directory);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
         if (dir == NULL)
                 return -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 unsigned long number = strtoul(entry->d_name, NULL, 10);
 
                 if (is_relation_file(entry->d_name) &&
@@ -146,8 +142,7 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
                     errno != EEXIST)
                         r = -errno;
         }
-        closedir(dir);
-        return r != 0 ? r : pg_fsync_path(stash);
+        return r != 0 ? r : file_sync(stash);
 }
 
 static int stash_database(const char *directory, void *any)
@@ -170,14 +165,12 @@ static int stash_database(const char *directory, void *any)
 static bool is_gist_index(const char *init_fork)
 {
         uint16_t id = 0;
-        int fd = open(init_fork, O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(init_fork, O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return false;
-        bool gist = lseek(fd, -(off_t)sizeof(id), SEEK_END) != -1 &&
-                    read(fd, &id, sizeof(id)) == sizeof(id) && id == GIST_PAGE_ID;
-        close(fd);
-        return gist;
+        return lseek(fd, -(off_t)sizeof(id), SEEK_END) != -1 && read(fd, &id, sizeof(id)) == sizeof(id) &&
+               id == GIST_PAGE_ID;
 }
 
 typedef int stashed_file_fn(const char *directory, const char *stash, const char *name);
@@ -185,17 +178,15 @@ typedef int stashed_file_fn(const char *directory, const char *stash, const char
 static int for_each_stashed_file(const char *directory, stashed_file_fn *action)
 {
         char stash[PG_PATH_SIZE];
-        DIR *dir = opendir(join_path(directory, STASH_DIR, stash));
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(join_path(directory, STASH_DIR, stash));
         int r = 0;
 
         if (dir == NULL)
                 return errno == ENOENT ? 0 : -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL)
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));)
                 if (entry->d_name[0] != '.')
                         r = action(directory, stash, entry->d_name);
-        closedir(dir);
-        return r != 0 ? r : pg_fsync_path(directory);
+        return r != 0 ? r : file_sync(directory);
 }
 
 static int restore_file(const char *directory, const char *stash, const char *name)
@@ -296,7 +287,7 @@ static int discard_all_stashes(const struct data_context *d)
 
         if (truncate(pg_data_path(d, STASH_MARKER_FILE, path), 0) == -1)
                 return errno == ENOENT ? 0 : -errno;
-        int r = pg_fsync_path(path);
+        int r = file_sync(path);
         if (r == 0)
                 r = pg_for_each_database(d, remove_stash, NULL);
         return r == 0 && unlink(path) == -1 ? -errno : r;

@@ -1,6 +1,8 @@
 /* Reads PostgreSQL's WAL segment files and timeline history files. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/cleanup.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -34,23 +36,19 @@ static bool page_has_lsn(int fd, uint64_t offset, uint64_t position)
 
 bool pg_wal_read_segment_info(const char *directory, const char *name, struct pg_wal_segment *ret_segment)
 {
-        char path[PG_PATH_SIZE];
         unsigned int timeline, high, low;
         struct stat st;
 
         if (strlen(name) != SEGMENT_NAME_LENGTH || strspn(name, "0123456789ABCDEF") != SEGMENT_NAME_LENGTH ||
             sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3)
                 return false;
-        text_format(path, sizeof(path), "%s/%s", directory, name);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(PATH_FORMAT("%s/%s", directory, name), O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return false;
         uint64_t size = fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
         *ret_segment = (struct pg_wal_segment){
                 .timeline = timeline, .start = ((uint64_t)high << 32) + low * size, .size = size};
-        bool used = size != 0 && page_has_lsn(fd, 0, ret_segment->start);
-        close(fd);
-        return used;
+        return size != 0 && page_has_lsn(fd, 0, ret_segment->start);
 }
 
 bool pg_wal_segment_is_complete(const char *directory, const char *name)
@@ -90,16 +88,12 @@ static int copy_pages(int in, int out, const struct pg_wal_segment *segment, uin
 int pg_wal_copy_segment_tail(const char *source, const struct pg_wal_segment *segment, uint64_t from,
                              const char *target)
 {
-        int in = open(source, O_RDONLY | O_CLOEXEC);
+        auto_close int in = open(source, O_RDONLY | O_CLOEXEC);
 
         if (in == -1)
                 return -errno;
-        int out = open(target, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-        int r = out == -1 ? -errno : copy_pages(in, out, segment, from);
-        if (out != -1)
-                close(out);
-        close(in);
-        return r;
+        auto_close int out = open(target, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        return out == -1 ? -errno : copy_pages(in, out, segment, from);
 }
 
 /* Reads the next line of a history file: a timeline, the position at which it ended, and a reason. After the

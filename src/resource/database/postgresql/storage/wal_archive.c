@@ -10,6 +10,7 @@
  * meantime. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/postgresql/environment.h"
@@ -134,7 +135,7 @@ static int spool_unarchived_files(const struct data_context *d, bool by_link, bo
         }
         closedir(dir);
         if (r == 0 && !pg_is_file_absent(pg_data_path(d, UNARCHIVED_WAL_DIR, wal)))
-                r = pg_fsync_path(wal);
+                r = file_sync(wal);
         return r;
 }
 
@@ -154,7 +155,7 @@ static int move_first_wal_file(const char *from, const char *to)
         if (r != 0)
                 return r;
         if (stat(source, &st) == 0 && st.st_nlink == 1 && rename(source, target) == 0)
-                r = pg_fsync_path(to);
+                r = file_sync(to);
         else if ((r = pg_copy_file(source, target)) == 0 && unlink(source) == -1)
                 r = -errno;
         return r != 0 ? r : 1;
