@@ -81,8 +81,8 @@ endif
 
 # DRBD needs no library. haven runs DRBD's tools, and the kernel calls haven-drbd as its handler.
 plugins += {'haven-data-drbd': {
-  'sources': files('drbd/blank_disk.c', 'drbd/connection_refusal.c', 'drbd/drbd.c', 'drbd/handler_socket.c', 'drbd/inspect.c',
-                   'drbd/lvm_volume.c', 'drbd/parse_state.c', 'drbd/plan.c', 'drbd/query_state.c', 'drbd/resource_file.c', 'drbd/setup.c',
+  'sources': files('drbd/connection_refusal.c', 'drbd/drbd.c', 'drbd/handler_socket.c', 'drbd/inspect.c',
+                   'drbd/lvm_volume.c', 'drbd/parse_state.c', 'drbd/plan.c', 'drbd/resource_file.c', 'drbd/setup.c',
                    'drbd/snapshot.c'),
   'dependencies': [child_blocking, data_ipc, sodium],
 }}

@@ -164,9 +164,6 @@ int drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
 /* Runs a short-lived program and captures its output in `message`. Returns the exit status, or -1 if the
  * program could not be run, was killed or timed out. */
 int drbd_run_program(char *const argv[], char message[static DRBD_OUTPUT_SIZE]);
-/* Reads the state of the device (query_state.c). On failure, returns false and leaves `ret_state`
- * unchanged. */
-bool drbd_query_state(const struct drbd_setup *at, const char *resource, struct drbd_state *ret_state);
 
 /* Maximum number of pending fence-peer requests (handler_socket.c). */
 #define DRBD_PENDING_REQUESTS_MAX 8
@@ -240,7 +237,3 @@ bool drbd_snapshot_exists(const struct data_persistent_state *m);
  * snapshot itself is not deleted. Called while the device is writable, because the snapshot lacks the new
  * writes. */
 void drbd_snapshot_forget(struct data_context *d);
-
-/* Returns 1 if the first megabyte of the disk, and with `whole` also the last megabyte, contains only zeros.
- * Returns 0 if not, and a negative errno if the disk cannot be read. */
-int drbd_disk_is_blank(const char *path, bool whole);
