@@ -110,12 +110,3 @@ const struct mount_entry *mount_find_by_device(const struct mount_table *t, dev_
                         return &t->entry[i - 1];
         return NULL;
 }
-
-bool mount_path_is_within(const char *path, const char *point)
-{
-        size_t n = strlen(point);
-
-        while (n > 0 && point[n - 1] == '/')
-                n--;
-        return strncmp(path, point, n) == 0 && (path[n] == '/' || path[n] == '\0');
-}

@@ -33,5 +33,3 @@ bool mount_matches_device(const struct mount_entry *e, dev_t device);
 const struct mount_entry *mount_find_by_path(const struct mount_table *t, const char *point);
 /* Returns the last mount of `device` in the table, or NULL. */
 const struct mount_entry *mount_find_by_device(const struct mount_table *t, dev_t device);
-/* Returns true if `path` is `point` or lies below it. */
-bool mount_path_is_within(const char *path, const char *point);

@@ -2,6 +2,7 @@
  * mounts. */
 #include "base/system/mount_visibility.h"
 
+#include "base/path.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -24,7 +25,7 @@ static const struct mount_entry *find_child_mount_on_path(const struct mount_tab
         for (size_t i = 0; i < t->count; i++) {
                 const struct mount_entry *m = &t->entry[i];
                 if (m != except && m->parent == parent && m->id != parent && strcmp(m->point, "/") != 0 &&
-                    mount_path_is_within(path, m->point) && (!except || strcmp(m->point, path) != 0))
+                    path_is_within(path, m->point) && (!except || strcmp(m->point, path) != 0))
                         return m;
         }
         return NULL;
@@ -64,7 +65,7 @@ const struct mount_entry *mount_find_visible_below(const struct mount_table *t, 
 {
         for (size_t i = 0; i < t->count; i++) {
                 const struct mount_entry *e = &t->entry[i];
-                if (mount_path_is_within(e->point, directory) && strcmp(e->point, directory) != 0 &&
+                if (path_is_within(e->point, directory) && strcmp(e->point, directory) != 0 &&
                     !is_pseudo_file_system(e) && !mount_find_overmount(t, e))
                         return e;
         }

@@ -1,9 +1,9 @@
 /* haven-inspect: reads the request, runs each inspection, and writes the reply. */
 #include "monitor/inspect/inspect.h"
 
+#include "base/path.h"
 #include "base/problem/problem.h"
 #include "base/problem/transfer.h"
-#include "base/system/mount_table.h"
 #include "base/text.h"
 
 #include <fcntl.h>
@@ -54,7 +54,7 @@ bool inspect_is_provided(const struct inspection *in, const char *path)
         const json_t *list = json_object_get(in->request, "provided");
 
         for (size_t i = 0; i < json_array_size(list); i++)
-                if (mount_path_is_within(path, json_string_value(json_array_get(list, i))))
+                if (path_is_within(path, json_string_value(json_array_get(list, i))))
                         return true;
         return false;
 }

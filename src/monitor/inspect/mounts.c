@@ -2,6 +2,7 @@
  * local file system is expected only if this node's /etc/fstab lists it. */
 #include "monitor/inspect/inspect.h"
 
+#include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 
@@ -26,7 +27,7 @@ static json_t *read_fstab(void)
 static bool is_automounted(const struct mount_table *t, const char *point)
 {
         for (size_t i = 0; i < t->count; i++)
-                if (strcmp(t->entry[i].type, "autofs") == 0 && mount_path_is_within(point, t->entry[i].point))
+                if (strcmp(t->entry[i].type, "autofs") == 0 && path_is_within(point, t->entry[i].point))
                         return true;
         return false;
 }

@@ -3,7 +3,7 @@
  * compared, because they often differ on purpose. */
 #include "monitor/inspect/inspect.h"
 
-#include "base/system/mount_table.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -26,7 +26,7 @@ static const char *const working_trees[] = {"/var", "/run", "/tmp", "/data", "/m
 static bool is_within_any(const char *path, const char *const *trees, size_t count)
 {
         for (size_t i = 0; i < count; i++)
-                if (mount_path_is_within(path, trees[i]))
+                if (path_is_within(path, trees[i]))
                         return true;
         return false;
 }
@@ -141,8 +141,8 @@ static bool is_listed(const char *path)
 {
         const char *second = strchr(path + 1, '/');
 
-        return second && !mount_path_is_within(path, "/etc") &&
-               (strchr(second + 1, '/') || !(mount_path_is_within(path, "/usr") || !is_installed(path)));
+        return second && !path_is_within(path, "/etc") &&
+               (strchr(second + 1, '/') || !(path_is_within(path, "/usr") || !is_installed(path)));
 }
 
 static json_t *describe_paths(const struct inspection *in, const struct program *p)
@@ -226,7 +226,7 @@ void inspect_paths(struct inspection *in, const struct program *p)
         /* The paths are sorted. A directory's difference stands for those of its entries. */
         json_object_foreach(paths, path, other)
         {
-                if (!(reported && mount_path_is_within(path, reported)) && !inspect_is_provided(in, path) &&
+                if (!(reported && path_is_within(path, reported)) && !inspect_is_provided(in, path) &&
                     compare_path(in, p, path, other))
                         reported = path;
         }

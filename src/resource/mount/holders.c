@@ -143,7 +143,7 @@ static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *v)
 static bool is_in_submount(const struct mount_subtree *v, dev_t device, const char *path)
 {
         for (size_t i = 0; v && i < v->count; i++)
-                if (v->entry[i]->device == device && mount_path_is_within(path, v->entry[i]->point))
+                if (v->entry[i]->device == device && path_is_within(path, v->entry[i]->point))
                         return true;
         return false;
 }
@@ -379,7 +379,7 @@ static bool find_loop_device(const char *point, char *text, size_t size)
                 return false;
         for (size_t i = 0; i < found.gl_pathc && !is; i++) {
                 (void)file_read_line(found.gl_pathv[i], file, sizeof(file));
-                is = mount_path_is_within(file, point);
+                is = path_is_within(file, point);
                 const char *name = found.gl_pathv[i] + strlen("/sys/block/");
                 if (is)
                         text_format(text, size, "the loop device /dev/%.*s is backed by %s",
@@ -398,7 +398,7 @@ static bool find_path_in_table(const char *list, const char *point, const char *
 
         while (f && !is && fgets(line, sizeof(line), f)) {
                 line[strcspn(line, " \t\n")] = '\0';
-                is = line[0] == '/' && mount_path_is_within(line, point);
+                is = line[0] == '/' && path_is_within(line, point);
         }
         if (is)
                 text_format(text, size, "%s %s", line, what);

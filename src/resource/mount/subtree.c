@@ -2,6 +2,7 @@
  * safely. */
 #include "resource/mount/subtree.h"
 
+#include "base/path.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
 
@@ -38,7 +39,7 @@ bool subtree_has_mount_id(const struct mount_subtree *s, int id)
 bool subtree_has_path(const struct mount_subtree *s, const char *path)
 {
         for (size_t i = 0; i < s->count; i++)
-                if (mount_path_is_within(path, s->entry[i]->point))
+                if (path_is_within(path, s->entry[i]->point))
                         return true;
         return false;
 }
@@ -64,7 +65,7 @@ int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret)
                         ret->entry[ret->count++] = &t->entry[i];
         for (size_t k = 0; ret->entry[k] && mount_point[0]; k++) {
                 const struct mount_entry *parent = ret->entry[k];
-                for (size_t i = 0; i < t->count && mount_path_is_within(parent->point, mount_point); i++)
+                for (size_t i = 0; i < t->count && path_is_within(parent->point, mount_point); i++)
                         if (t->entry[i].parent == parent->id && !find_mount_by_id(ret, t->entry[i].id))
                                 ret->entry[ret->count++] = &t->entry[i];
         }

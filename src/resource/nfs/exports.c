@@ -1,6 +1,6 @@
 /* The part of haven-nfs that resolves the exported directories, and checks them by looking them up as a
  * client does. */
-#include "base/system/mount_table.h"
+#include "base/path.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -36,7 +36,7 @@ static bool is_on_group_file_system(const struct nfs_server *s, const char *real
         char point[PATH_MAX], real_point[PATH_MAX];
 
         for (const char *at = s->filesystems; nfs_next_line(&at, point);)
-                if (realpath(point, real_point) && mount_path_is_within(real, real_point))
+                if (realpath(point, real_point) && path_is_within(real, real_point))
                         return true;
         return false;
 }

@@ -2,6 +2,7 @@
  * /etc/fstab lists it for the data directory or for a path that the replaced unit requires. */
 #include "resource/database/package/mounts.h"
 
+#include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/database/package/unit.h"
@@ -33,7 +34,7 @@ static void record_mount_point(struct data_context *d, const struct mount_table 
         const char *point = "";
 
         for (const struct mount_entry *e = t->entry; e < t->entry + t->count; e++)
-                if (strcmp(e->point, "/") != 0 && mount_path_is_within(data, e->point) &&
+                if (strcmp(e->point, "/") != 0 && path_is_within(data, e->point) &&
                     strlen(e->point) > strlen(point))
                         point = e->point;
         if (strcmp(point, d->persistent.mount) != 0 && strlen(point) < sizeof(d->persistent.mount)) {
@@ -49,7 +50,7 @@ static bool is_required_by_unit(const char *point)
 
         for (const char *at = data_unit_required_paths(); sscanf(at, "%4095s%n", path, &n) == 1; at += n) {
                 resolve_path(path, real);
-                if (mount_path_is_within(real, point))
+                if (path_is_within(real, point))
                         return true;
         }
         return false;
@@ -66,7 +67,7 @@ static void find_missing_fstab_entry(const struct mount_table *t, const char *da
                 for (size_t n = strlen(point); n > 0 && point[n - 1] == '/'; n--)
                         point[n - 1] = '\0';
                 if (point[0] != '/' || mount_find_by_path(t, point) ||
-                    !(mount_path_is_within(data, point) ? !verified : is_required_by_unit(point)))
+                    !(path_is_within(data, point) ? !verified : is_required_by_unit(point)))
                         continue;
                 text_format(missing, sizeof(missing),
                             "waiting for %s, which is not mounted; mount it, or remove it from /etc/fstab",

@@ -1,6 +1,7 @@
 /* Finds the mount points inside a mirrored directory in the mount table. */
 #include "resource/mirror/scan/mounts.h"
 
+#include "base/path.h"
 #include "base/system/mount_table.h"
 #include "resource/mirror/scan/pattern.h"
 #include "resource/mirror/scan/scan.h"
@@ -45,7 +46,7 @@ static bool read_mount_points(const struct scan *l, struct path_set *ret_points)
                 return false;
         size_t n = strlen(root);
         for (const struct mount_entry *e = t.entry; e < t.entry + t.count; e++) {
-                if (!mount_path_is_within(e->point, root) || !e->point[n] || strlen(e->point) >= PATH_MAX)
+                if (!path_is_within(e->point, root) || !e->point[n] || strlen(e->point) >= PATH_MAX)
                         continue;
                 const char *name = item_path_split(e->point + n + 1, dir);
                 if (!tree_is_reserved_path(dir, name) && is_unexcluded_mount(l, dir, name))

@@ -2,10 +2,10 @@
  * readiness checks of these resources on standby nodes. */
 #include "resource/types/ocf/storage_health.h"
 
+#include "base/path.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
 #include "base/redact.h"
-#include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/types/filesystem/filesystem.h"
@@ -178,7 +178,7 @@ static bool is_on_other_filesystem(const struct config *config, const struct res
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
-                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_within(r->config.name, c->name) &&
+                        if (c->kind == RESOURCE_FILESYSTEM && path_is_within(r->config.name, c->name) &&
                             (strcmp(g->name, r->group) != 0 || strcmp(c->name, r->config.name) != 0))
                                 return true;
         return false;
@@ -201,8 +201,7 @@ static bool can_test_luks_key(const struct config *config, const struct config_g
                 return false;
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
-                        if (c->kind == RESOURCE_FILESYSTEM &&
-                            mount_path_is_within(fs->filesystem.key, c->name))
+                        if (c->kind == RESOURCE_FILESYSTEM && path_is_within(fs->filesystem.key, c->name))
                                 return false;
         return fs->filesystem.key[0] && !is_on_drbd(own) &&
                config_lvm_prefix_length(fs->filesystem.device) == 0;

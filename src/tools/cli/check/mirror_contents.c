@@ -3,6 +3,7 @@
 #include "tools/cli/offline.h"
 
 #include "base/cleanup.h"
+#include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/options.h"
@@ -65,8 +66,7 @@ static void check_mount_points(const char *tree, const char *exclude)
                 return;
         size_t n = strlen(root);
         for (const struct mount_entry *e = t.entry; e < t.entry + t.count; e++) {
-                if (!mount_path_is_within(e->point, root) || !e->point[n] ||
-                    e != mount_find_by_path(&t, e->point))
+                if (!path_is_within(e->point, root) || !e->point[n] || e != mount_find_by_path(&t, e->point))
                         continue;
                 text_format(inside, sizeof(inside), "%s/" PATTERN_ANY_NAME, e->point + n + 1);
                 if (!pattern_excludes(exclude, inside, false))
