@@ -310,7 +310,7 @@ static int spawn_in_thread(struct child *child, const struct child_setup *setup,
 
 static int spawn_contained(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
 {
-        int pidfd, error = contained_spawn(setup, fd, count, &child->pid, &pidfd);
+        int pidfd = -1, error = contained_spawn(setup, fd, count, &child->pid, &pidfd);
 
         if (error || watch_for_exit(child, pidfd) == 0)
                 return error;

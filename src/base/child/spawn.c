@@ -50,64 +50,64 @@ static char **copy_string_array(char *const *text)
         return copy;
 }
 
-static void close_descriptors(struct async_spawn *b)
+static void close_descriptors(struct async_spawn *spawn)
 {
-        for (size_t i = 0; i < b->count; i++)
-                if (b->fd[i] != -1)
-                        close(b->fd[i]);
-        b->count = 0;
+        for (size_t i = 0; i < spawn->count; i++)
+                if (spawn->fd[i] != -1)
+                        close(spawn->fd[i]);
+        spawn->count = 0;
 }
 
-void child_spawn_unref(struct async_spawn *b)
+void child_spawn_unref(struct async_spawn *spawn)
 {
-        if (atomic_fetch_sub(&b->references, 1) > 1)
+        if (atomic_fetch_sub(&spawn->references, 1) > 1)
                 return;
-        close_descriptors(b);
-        if (b->event_fd != -1)
-                close(b->event_fd);
-        free(b->argv);
-        free(b->environment);
-        free(b);
+        close_descriptors(spawn);
+        if (spawn->event_fd != -1)
+                close(spawn->event_fd);
+        free(spawn->argv);
+        free(spawn->environment);
+        free(spawn);
 }
 
-static void report_pid(struct async_spawn *b, int pid)
+static void report_pid(struct async_spawn *spawn, int pid)
 {
-        atomic_store(&b->pid, pid);
-        eventfd_write(b->event_fd, 1);
+        atomic_store(&spawn->pid, pid);
+        eventfd_write(spawn->event_fd, 1);
 }
 
 /* Runs in the new process, which shares the parent's memory until execve(). */
 static int exec_child(void *argument)
 {
-        struct async_spawn *b = argument;
+        struct async_spawn *spawn = argument;
         int fd[PRE_EXEC_FDS_MAX];
-        size_t count = b->count;
+        size_t count = spawn->count;
 
         /* Copy the descriptors first, because the event loop closes them and resets `count` after
          * report_pid(). */
-        memcpy(fd, b->fd, sizeof(fd));
-        report_pid(b, getpid());
+        memcpy(fd, spawn->fd, sizeof(fd));
+        report_pid(spawn, getpid());
         pre_exec_reset_process(false);
         if (pre_exec_remap_fds(fd, count))
-                execve(b->argv[0], b->argv, b->environment);
-        atomic_store(&b->error, errno);
+                execve(spawn->argv[0], spawn->argv, spawn->environment);
+        atomic_store(&spawn->error, errno);
         _exit(EXIT_EXEC_FAILED);
 }
 
 static void *run_spawn_thread(void *argument)
 {
-        struct async_spawn *b = argument;
+        struct async_spawn *spawn = argument;
         _Alignas(16) char stack[CHILD_STACK_SIZE];
 
         /* Like vfork(2), but with a separate stack. The call returns when the child has executed the program
          * or exited. */
-        if (clone(exec_child, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, b) == -1)
-                report_pid(b, -errno);
-        child_spawn_unref(b);
+        if (clone(exec_child, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, spawn) == -1)
+                report_pid(spawn, -errno);
+        child_spawn_unref(spawn);
         return NULL;
 }
 
-static int start_thread(struct async_spawn *b)
+static int start_thread(struct async_spawn *spawn)
 {
         pthread_attr_t attributes;
         sigset_t all, before;
@@ -122,10 +122,10 @@ static int start_thread(struct async_spawn *b)
          * the child, and signals sent to the child must stay pending. */
         sigfillset(&all);
         pthread_sigmask(SIG_SETMASK, &all, &before);
-        atomic_store(&b->references, 2);
-        error = pthread_create(&thread, &attributes, run_spawn_thread, b);
+        atomic_store(&spawn->references, 2);
+        error = pthread_create(&thread, &attributes, run_spawn_thread, spawn);
         if (error)
-                atomic_store(&b->references, 1);
+                atomic_store(&spawn->references, 1);
         pthread_sigmask(SIG_SETMASK, &before, NULL);
         pthread_attr_destroy(&attributes);
         return -error;
@@ -134,46 +134,46 @@ static int start_thread(struct async_spawn *b)
 int child_spawn_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
                       struct async_spawn **ret_spawn)
 {
-        struct async_spawn *b = calloc(1, sizeof(*b));
+        struct async_spawn *spawn = calloc(1, sizeof(*spawn));
         int error = 0;
 
         assert(count <= PRE_EXEC_FDS_MAX);
-        if (!b)
+        if (!spawn)
                 return -ENOMEM;
-        atomic_store(&b->references, 1);
-        b->argv = copy_string_array(argv);
-        b->environment = copy_string_array(environment);
-        b->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        if (b->event_fd == -1)
+        atomic_store(&spawn->references, 1);
+        spawn->argv = copy_string_array(argv);
+        spawn->environment = copy_string_array(environment);
+        spawn->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        if (spawn->event_fd == -1)
                 error = -errno;
-        for (; b->count < count && !error; b->count++) {
-                b->fd[b->count] = fcntl(fd[b->count], F_DUPFD_CLOEXEC, 0);
-                if (b->fd[b->count] == -1)
+        for (; spawn->count < count && !error; spawn->count++) {
+                spawn->fd[spawn->count] = fcntl(fd[spawn->count], F_DUPFD_CLOEXEC, 0);
+                if (spawn->fd[spawn->count] == -1)
                         error = -errno;
         }
-        if (!b->argv || !b->environment)
+        if (!spawn->argv || !spawn->environment)
                 error = -ENOMEM;
         if (!error)
-                error = start_thread(b);
+                error = start_thread(spawn);
         if (error)
-                child_spawn_unref(b);
+                child_spawn_unref(spawn);
         else
-                *ret_spawn = b;
+                *ret_spawn = spawn;
         return error;
 }
 
-int child_spawn_event_fd(const struct async_spawn *b)
+int child_spawn_event_fd(const struct async_spawn *spawn)
 {
-        return b->event_fd;
+        return spawn->event_fd;
 }
 
-int child_spawn_pid(struct async_spawn *b)
+int child_spawn_pid(struct async_spawn *spawn)
 {
-        close_descriptors(b); /* The child has its own copies. */
-        return atomic_load(&b->pid);
+        close_descriptors(spawn); /* The child has its own copies. */
+        return atomic_load(&spawn->pid);
 }
 
-int child_spawn_error(const struct async_spawn *b)
+int child_spawn_error(const struct async_spawn *spawn)
 {
-        return atomic_load(&b->error);
+        return atomic_load(&spawn->error);
 }

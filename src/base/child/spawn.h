@@ -15,12 +15,12 @@ struct async_spawn;
 int child_spawn_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
                       struct async_spawn **ret_spawn);
 /* Returns a descriptor that becomes readable once the process exists or its creation has failed. */
-int child_spawn_event_fd(const struct async_spawn *b);
+int child_spawn_event_fd(const struct async_spawn *spawn);
 /* Returns the PID, or a negative errno if no process was created. The process might not have completed
  * execve() yet. Call this function once, after child_spawn_event_fd() has become readable. */
-int child_spawn_pid(struct async_spawn *b);
+int child_spawn_pid(struct async_spawn *spawn);
 /* Returns the errno with which the child failed to execute the program, or 0 if it succeeded. The result is
  * valid only after the process has exited. */
-int child_spawn_error(const struct async_spawn *b);
-/* Releases the caller's reference to `b`. The process is not affected. */
-void child_spawn_unref(struct async_spawn *b);
+int child_spawn_error(const struct async_spawn *spawn);
+/* Releases the caller's reference to `spawn`. The process is not affected. */
+void child_spawn_unref(struct async_spawn *spawn);

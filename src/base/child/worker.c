@@ -30,123 +30,123 @@ static void signal_eventfd(int fd)
         assert(n == 0);
 }
 
-static void destroy_worker(struct worker_thread *b)
+static void destroy_worker(struct worker_thread *worker)
 {
-        if (b->request_fd != -1)
-                close(b->request_fd);
-        if (b->done_fd != -1)
-                close(b->done_fd);
-        free(b);
+        if (worker->request_fd != -1)
+                close(worker->request_fd);
+        if (worker->done_fd != -1)
+                close(worker->done_fd);
+        free(worker);
 }
 
 static void *run_worker_thread(void *argument)
 {
-        struct worker_thread *b = argument;
-        struct sched_param scheduling = {.sched_priority = b->setup.priority};
+        struct worker_thread *worker = argument;
+        struct sched_param scheduling = {.sched_priority = worker->setup.priority};
         eventfd_t count;
 
-        pthread_setschedparam(pthread_self(), b->setup.policy, &scheduling);
-        while (eventfd_read(b->request_fd, &count) == 0 && !b->stopping) {
-                b->setup.work(b->setup.user);
-                signal_eventfd(b->done_fd);
+        pthread_setschedparam(pthread_self(), worker->setup.policy, &scheduling);
+        while (eventfd_read(worker->request_fd, &count) == 0 && !worker->stopping) {
+                worker->setup.work(worker->setup.user);
+                signal_eventfd(worker->done_fd);
         }
-        if (b->detached)
-                destroy_worker(b);
+        if (worker->detached)
+                destroy_worker(worker);
         return NULL;
 }
 
 static void on_work_done(uv_poll_t *poll, int status, int events)
 {
-        struct worker_thread *b = poll->data;
+        struct worker_thread *worker = poll->data;
         eventfd_t count;
 
-        if (eventfd_read(b->done_fd, &count) != 0)
+        if (eventfd_read(worker->done_fd, &count) != 0)
                 return;
-        b->busy = false;
-        if (b->release)
-                worker_abandon(b, b->release);
+        worker->busy = false;
+        if (worker->release)
+                worker_abandon(worker, worker->release);
         else
-                b->setup.on_done(b->setup.user);
+                worker->setup.on_done(worker->setup.user);
 }
 
 /* Creates the poll handle and starts the thread. Both eventfds must be open. */
-static int start_worker(struct worker_thread *b)
+static int start_worker(struct worker_thread *worker)
 {
         int error;
 
-        b->poll = malloc(sizeof(*b->poll));
-        if (!b->poll)
+        worker->poll = malloc(sizeof(*worker->poll));
+        if (!worker->poll)
                 return -ENOMEM;
-        error = uv_poll_init(b->setup.loop, b->poll, b->done_fd);
+        error = uv_poll_init(worker->setup.loop, worker->poll, worker->done_fd);
         if (error) {
-                free(b->poll);
+                free(worker->poll);
                 return error;
         }
-        b->poll->data = b;
-        error = -pthread_create(&b->thread, NULL, run_worker_thread, b);
+        worker->poll->data = worker;
+        error = -pthread_create(&worker->thread, NULL, run_worker_thread, worker);
         if (error)
-                uv_close((uv_handle_t *)b->poll, loop_free_handle);
+                uv_close((uv_handle_t *)worker->poll, loop_free_handle);
         else
-                uv_poll_start(b->poll, UV_READABLE, on_work_done);
+                uv_poll_start(worker->poll, UV_READABLE, on_work_done);
         return error;
 }
 
 int worker_new(const struct worker_setup *setup, struct worker_thread **ret_worker)
 {
-        struct worker_thread *b = calloc(1, sizeof(*b));
+        struct worker_thread *worker = calloc(1, sizeof(*worker));
         int error;
 
-        if (!b)
+        if (!worker)
                 return -ENOMEM;
-        b->setup = *setup;
-        b->request_fd = eventfd(0, EFD_CLOEXEC);
-        b->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        error = b->request_fd == -1 || b->done_fd == -1 ? -errno : start_worker(b);
+        worker->setup = *setup;
+        worker->request_fd = eventfd(0, EFD_CLOEXEC);
+        worker->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        error = worker->request_fd == -1 || worker->done_fd == -1 ? -errno : start_worker(worker);
         if (error) {
-                destroy_worker(b);
+                destroy_worker(worker);
                 return error;
         }
-        *ret_worker = b;
+        *ret_worker = worker;
         return 0;
 }
 
-bool worker_free(struct worker_thread *b)
+bool worker_free(struct worker_thread *worker)
 {
         bool idle;
 
-        if (!b)
+        if (!worker)
                 return true;
-        idle = !b->busy;
-        b->stopping = true;
-        signal_eventfd(b->request_fd);
-        pthread_join(b->thread, NULL);
-        uv_close((uv_handle_t *)b->poll, loop_free_handle);
-        destroy_worker(b);
+        idle = !worker->busy;
+        worker->stopping = true;
+        signal_eventfd(worker->request_fd);
+        pthread_join(worker->thread, NULL);
+        uv_close((uv_handle_t *)worker->poll, loop_free_handle);
+        destroy_worker(worker);
         return idle;
 }
 
-void worker_abandon(struct worker_thread *b, void (*release)(void *user))
+void worker_abandon(struct worker_thread *worker, void (*release)(void *user))
 {
-        void *user = b->setup.user;
+        void *user = worker->setup.user;
 
-        b->release = release;
-        if (b->busy)
+        worker->release = release;
+        if (worker->busy)
                 return;
-        uv_close((uv_handle_t *)b->poll, loop_free_handle);
-        pthread_detach(b->thread);
-        b->stopping = b->detached = true;
-        signal_eventfd(b->request_fd); /* The thread can free `b` at any time after this call. */
+        uv_close((uv_handle_t *)worker->poll, loop_free_handle);
+        pthread_detach(worker->thread);
+        worker->stopping = worker->detached = true;
+        signal_eventfd(worker->request_fd); /* The thread can free `worker` at any time after this call. */
         release(user);
 }
 
-bool worker_is_busy(const struct worker_thread *b)
+bool worker_is_busy(const struct worker_thread *worker)
 {
-        return b->busy;
+        return worker->busy;
 }
 
-void worker_request_run(struct worker_thread *b)
+void worker_request_run(struct worker_thread *worker)
 {
-        assert(!b->busy);
-        b->busy = true;
-        signal_eventfd(b->request_fd);
+        assert(!worker->busy);
+        worker->busy = true;
+        signal_eventfd(worker->request_fd);
 }

@@ -143,17 +143,17 @@ static const char *describe_add_address_error(const struct address *a, int error
  * process hangs between the two steps. */
 static int add_to_kernel(struct address *a, instant now)
 {
-        struct vip_manager *t = a->manager;
-        int r = t->gate_required && !t->gate_fully_attached ? -ENOTRECOVERABLE : 0;
+        struct vip_manager *manager = a->manager;
+        int r = manager->gate_required && !manager->gate_fully_attached ? -ENOTRECOVERABLE : 0;
 
         if (r == 0)
-                r = vip_gate_add_address(t, &a->ip, a->prefix, true);
+                r = vip_gate_add_address(manager, &a->ip, a->prefix, true);
         if (r == 0)
                 r = vmac_allow_traffic(a);
         if (r == 0)
                 r = vip_write_to_kernel(a, now);
         if (r < 0 && a->kept)
-                (void)vip_gate_add_address(t, &a->ip, a->prefix, false);
+                (void)vip_gate_add_address(manager, &a->ip, a->prefix, false);
         if (r < 0)
                 address_mark_removed_in_gate(a);
         else

@@ -84,11 +84,11 @@ void address_fail_acquire(struct address *a, enum address_state state, const cha
 
 void address_mark_removed_in_gate(const struct address *a)
 {
-        const struct vip_manager *t = a->manager;
+        const struct vip_manager *manager = a->manager;
 
-        if (t->gate && !a->kept)
-                lease_gate_mark_removed(t->gate, &a->ip,
-                                        interfaces_has_noarp_address(&t->interfaces, &a->ip));
+        if (manager->gate && !a->kept)
+                lease_gate_mark_removed(manager->gate, &a->ip,
+                                        interfaces_has_noarp_address(&manager->interfaces, &a->ip));
 }
 
 void address_reset(struct address *a, enum address_state state, const char *why)
@@ -237,15 +237,15 @@ void address_set_options(struct address *a, const struct address_options *option
                 vip_announce_schedule_periodic(a, instant_now());
 }
 
-int address_new(struct vip_manager *t, const struct address_spec *want, address_event_fn *on_event,
+int address_new(struct vip_manager *manager, const struct address_spec *want, address_event_fn *on_event,
                 void *user, struct address **ret_address)
 {
         struct address *a = calloc(1, sizeof(*a));
 
         if (!a)
                 return -ENOMEM;
-        *a = (struct address){.manager = t,
-                              .next = t->first,
+        *a = (struct address){.manager = manager,
+                              .next = manager->first,
                               .ip = want->ip,
                               .prefix = want->prefix,
                               .without_arp = want->without_arp,
@@ -266,17 +266,17 @@ int address_new(struct vip_manager *t, const struct address_spec *want, address_
         for (size_t i = 0; i < VIP_TASK_COUNT; i++)
                 a->due[i] = INSTANT_NEVER;
         a->last_counted_removal_at = a->reordered_at = INSTANT_LONG_AGO;
-        int r = a->vmac.wanted ? vmac_worker_start(t) : 0;
+        int r = a->vmac.wanted ? vmac_worker_start(manager) : 0;
         if (r == 0)
-                r = address_table_add(&t->vips, &(struct local_address){.ip = a->ip});
+                r = address_table_add(&manager->vips, &(struct local_address){.ip = a->ip});
         if (r < 0) {
                 free(a);
                 return r;
         }
-        uv_timer_init(t->loop, &a->timer);
+        uv_timer_init(manager->loop, &a->timer);
         a->timer.data = a;
-        t->first = a;
-        vip_invalidate_host_addresses(t);
+        manager->first = a;
+        vip_invalidate_host_addresses(manager);
         *ret_address = a;
         address_sync_with_interface(a);
         return 0;
@@ -373,16 +373,16 @@ static int remove_from_kernel(struct address *a)
 /* Resets the TCP connections of the address, provided that this node still has the right to use it. */
 static void reset_tcp_connections(struct address *a)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         instant now = instant_now();
 
         if ((!address_is_held(a) && !a->kept) || vip_is_lease_expired(a, now))
                 return;
-        if (instant_reached(now, instant_add(t->resets_started, TCP_RESET_BUDGET_PERIOD)))
-                t->resets_started = now;
+        if (instant_reached(now, instant_add(manager->resets_started, TCP_RESET_BUDGET_PERIOD)))
+                manager->resets_started = now;
         span quarter = span_us(span_between(now, a->lease_end).us / 4);
-        instant until =
-                instant_min(instant_add(t->resets_started, TCP_RESET_TIME_BUDGET), instant_add(now, quarter));
+        instant until = instant_min(instant_add(manager->resets_started, TCP_RESET_TIME_BUDGET),
+                                    instant_add(now, quarter));
         if (instant_before(now, until))
                 tcp_reset_connections(&a->ip, until);
 }

@@ -349,12 +349,12 @@ void vip_scheduler_dequeue(struct address *a);
 
 /* Attaches the lease filter to the interfaces that lack it (lease_gate/manager.c). Call it when the
  * interfaces have changed. */
-void vip_gate_attach_missing(struct vip_manager *t);
+void vip_gate_attach_missing(struct vip_manager *manager);
 /* Returns true if the lease filter is about to be attached to the interface, but is not attached yet. */
-bool vip_gate_is_attach_pending(struct vip_manager *t, unsigned ifindex);
+bool vip_gate_is_attach_pending(struct vip_manager *manager, unsigned ifindex);
 /* Reconsiders whether the interface needs the eBPF lease filter. Call this when a virtual IP has started or
  * stopped using the interface. */
-void vip_gate_recheck_interface(struct vip_manager *t, unsigned ifindex);
+void vip_gate_recheck_interface(struct vip_manager *manager, unsigned ifindex);
 
 /* Adds the address to the kernel or renews its lifetime there, together with its routes (lifetime.c). Returns
  * 0 or a negative errno. */
@@ -364,7 +364,7 @@ int vip_write_to_kernel(struct address *a, instant now);
 int vip_lifetime_adopt(struct address *a, instant now);
 /* Makes the next lease renewal rewrite the kernel lifetime of every address. Call this when the eBPF lease
  * filter is no longer in effect, because the lifetimes must then be short enough to enforce the lease. */
-void vip_lifetime_invalidate_all(struct vip_manager *t);
+void vip_lifetime_invalidate_all(struct vip_manager *manager);
 void vip_lifetime_refresh(struct address *a, instant now);
 /* Replaces the address's infinite kernel lifetime with one that follows the lease. Used when the address
  * depends on a lease again. */
@@ -399,21 +399,21 @@ bool vmac_is_ready(struct address *a);
 int vmac_allow_traffic(struct address *a);
 /* If `ip` is on a macvlan interface, makes the eBPF lease filter treat that interface's MAC address like
  * `ip`. With `leased`, traffic passes until the lease expires. */
-int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool leased);
+int vmac_register_in_gate(struct vip_manager *manager, const struct ip *ip, bool leased);
 /* Blocks the MAC address of a macvlan interface, unless an address is held on that interface. */
-int vmac_block_if_unused(struct vip_manager *t, unsigned ifindex);
-void vmac_block_all(struct vip_manager *t);
+int vmac_block_if_unused(struct vip_manager *manager, unsigned ifindex);
+void vmac_block_all(struct vip_manager *manager);
 
 /* Defined in vmac_worker.c. */
-int vmac_worker_start(struct vip_manager *t);
-void vmac_worker_free(struct vmac_worker *k);
+int vmac_worker_start(struct vip_manager *manager);
+void vmac_worker_free(struct vmac_worker *worker);
 /* Schedules a pass that brings the macvlan interfaces into the state that the virtual IPs need. Call this
  * whenever an interface might have to change. */
-void vmac_schedule_update(struct vip_manager *t);
+void vmac_schedule_update(struct vip_manager *manager);
 
 /* Defined in source_address.c. */
 /* Invalidates the cache of the node's own addresses, because the set of virtual IPs has changed. */
-void vip_invalidate_host_addresses(struct vip_manager *t);
+void vip_invalidate_host_addresses(struct vip_manager *manager);
 /* Returns true if another address already provides the route to the network, so that the virtual IP must not
  * add one. */
 bool vip_subnet_route_exists(const struct address *a);
@@ -470,7 +470,7 @@ void conflict_describe(const struct address *a, char text[static REACHABILITY_TE
 
 /* Defined in keep.c. */
 void vip_count_kept_connections(struct address *a, instant now);
-void vip_end_all_keeping(struct vip_manager *t);
+void vip_end_all_keeping(struct vip_manager *manager);
 /* Defined in source_address.c. Returns the node's own address on the interface of `a`, or the unspecified address. */
 struct ip vip_host_address_on_interface(const struct address *a);
 

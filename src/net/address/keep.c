@@ -46,15 +46,15 @@ bool address_find_keep_obstacle(const struct address *a, char *text, size_t size
 
 bool address_keep_connections(struct address *a, instant until)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         struct ip own = vip_host_address_on_interface(a);
         instant now = instant_now();
 
         if (!address_is_held(a) || !a->endpoint || !a->carrier || vip_is_lease_expired(a, now) ||
-            !t->gate_fully_attached)
+            !manager->gate_fully_attached)
                 return false;
         /* The filter refuses new connections before they are counted. */
-        int error = lease_gate_keep_connections(t->gate, &a->ip, a->prefix, a->ifindex, &own,
+        int error = lease_gate_keep_connections(manager->gate, &a->ip, a->prefix, a->ifindex, &own,
                                                 instant_add(until, RESET_TIME));
         if (error) {
                 record_error(a, "the lease filter refused the address", error);
@@ -85,9 +85,9 @@ void vip_count_kept_connections(struct address *a, instant now)
         address_schedule_task(a, VIP_TASK_COUNT_CONNECTIONS, instant_add(now, COUNT_INTERVAL));
 }
 
-void vip_end_all_keeping(struct vip_manager *t)
+void vip_end_all_keeping(struct vip_manager *manager)
 {
-        for (struct address *a = t->first; a; a = a->next)
+        for (struct address *a = manager->first; a; a = a->next)
                 if (a->kept)
                         (void)address_release(a);
 }

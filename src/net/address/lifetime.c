@@ -37,9 +37,9 @@ static span lifetime_extension(const struct address *a)
 
 /* Returns a different fraction of `whole` on each call, so that addresses whose lifetimes were set at the
  * same time are not all due for renewal at the same time. */
-static span next_stagger_offset(struct vip_manager *t, span whole)
+static span next_stagger_offset(struct vip_manager *manager, span whole)
 {
-        return span_us(whole.us / 256 * t->stagger++);
+        return span_us(whole.us / 256 * manager->stagger++);
 }
 
 /* Returns the lifetime in whole seconds, rounded up so that it never ends before the lease. With the lease
@@ -69,7 +69,7 @@ static const char *format_label(const struct address *a, char label[static IFNAM
 
 int vip_write_to_kernel(struct address *a, instant now)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         char label[IFNAMSIZ];
         struct netlink_address wanted = {.ip = a->ip,
                                          .prefix = a->prefix,
@@ -80,14 +80,14 @@ int vip_write_to_kernel(struct address *a, instant now)
                                          .label = format_label(a, label)};
 
         wanted.no_route = vip_subnet_route_exists(a);
-        int r = netlink_address_set(&t->requests, &wanted);
+        int r = netlink_address_set(&manager->requests, &wanted);
         struct local_address there = {.ifindex = address_effective_ifindex(a),
                                       .ip = a->ip,
                                       .prefix = a->prefix,
                                       .no_route = wanted.no_route,
                                       .is_vip = true};
         if (r == 0)
-                r = interfaces_record_address(&t->interfaces, &there, true);
+                r = interfaces_record_address(&manager->interfaces, &there, true);
         if (r < 0)
                 return r;
         vip_routes_add(a, wanted.valid_s);
@@ -98,7 +98,7 @@ int vip_write_to_kernel(struct address *a, instant now)
         }
         span lifetime = span_s(wanted.valid_s);
         a->refresh_at = instant_add(
-                now, span_us(lifetime.us / 2 - next_stagger_offset(t, lifetime_extension(a)).us / 4));
+                now, span_us(lifetime.us / 2 - next_stagger_offset(manager, lifetime_extension(a)).us / 4));
         a->kernel_lifetime_end = instant_add(now, span_sub(lifetime, span_ms(KERNEL_EXPIRY_MARGIN_MS)));
         return 0;
 }
@@ -109,11 +109,11 @@ int vip_write_to_kernel(struct address *a, instant now)
 
 /* Reserves and returns the next free time for renewing an address's lifetime. The times are spaced to allow
  * LIFETIME_UPDATES_PER_MS renewals per millisecond. */
-static instant reserve_lifetime_update_slot(struct vip_manager *t, instant now)
+static instant reserve_lifetime_update_slot(struct vip_manager *manager, instant now)
 {
-        t->last_lifetime_slot =
-                instant_max(now, instant_add(t->last_lifetime_slot, span_us(1000 / LIFETIME_UPDATES_PER_MS)));
-        return t->last_lifetime_slot;
+        manager->last_lifetime_slot = instant_max(
+                now, instant_add(manager->last_lifetime_slot, span_us(1000 / LIFETIME_UPDATES_PER_MS)));
+        return manager->last_lifetime_slot;
 }
 
 /* Renews the address's lifetime in the kernel once half of it has passed, which leaves the other half as a
@@ -156,25 +156,25 @@ void vip_lifetime_refresh(struct address *a, instant now)
  * it. */
 int vip_lifetime_adopt(struct address *a, instant now)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         const struct local_address *here = vip_find_own_entry(a, address_effective_ifindex(a));
 
         if (!can_extend_lifetime(a) || !here || here->valid_s == NETLINK_INFINITE_LIFETIME ||
-            !vip_should_yield(t))
+            !vip_should_yield(manager))
                 return vip_write_to_kernel(a, now);
         a->kernel_lifetime_end =
-                instant_max(now, instant_add(t->created_at, span_s((int64_t)here->valid_s - 1)));
+                instant_max(now, instant_add(manager->created_at, span_s((int64_t)here->valid_s - 1)));
         a->refresh_at = instant_add(
-                now, span_us(next_stagger_offset(t, span_between(now, a->kernel_lifetime_end)).us / 2));
+                now, span_us(next_stagger_offset(manager, span_between(now, a->kernel_lifetime_end)).us / 2));
         vip_lifetime_refresh(a, now);
         return 0;
 }
 
-void vip_lifetime_invalidate_all(struct vip_manager *t)
+void vip_lifetime_invalidate_all(struct vip_manager *manager)
 {
         instant now = instant_now();
 
-        for (struct address *a = t->first; a; a = a->next)
+        for (struct address *a = manager->first; a; a = a->next)
                 a->refresh_at = instant_min(a->refresh_at, now);
 }
 
@@ -189,11 +189,11 @@ void vip_lifetime_make_finite(struct address *a, instant now)
                 vip_write_to_kernel(a, now);
 }
 
-int vip_write_all_lifetimes(struct vip_manager *t)
+int vip_write_all_lifetimes(struct vip_manager *manager)
 {
         int error = 0;
 
-        for (struct address *a = t->first; a && !error; a = a->next)
+        for (struct address *a = manager->first; a && !error; a = a->next)
                 error = address_is_held(a) ? vip_write_to_kernel(a, instant_now()) : 0;
         return error;
 }

@@ -16,9 +16,10 @@
  * verified. */
 #define MISSES_UNTIL_UNVERIFIED 3
 
-static struct neighbor *find_neighbor(const struct vip_manager *t, unsigned ifindex, const struct ip *ip)
+static struct neighbor *find_neighbor(const struct vip_manager *manager, unsigned ifindex,
+                                      const struct ip *ip)
 {
-        struct neighbor *n = t->reachability.neighbors;
+        struct neighbor *n = manager->reachability.neighbors;
 
         while (n && (n->segment->ifindex != ifindex || !ip_equal(&n->ip, ip)))
                 n = n->next;
@@ -35,20 +36,20 @@ const struct neighbor *reachability_find_neighbor(const struct address *a, const
 static struct neighbor *add_neighbor_dependency(struct address *a, struct network_segment *s,
                                                 const struct ip *ip)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
 
-        if (!ip->family || vip_is_managed(t, ip) || interfaces_by_address(&t->interfaces, ip))
+        if (!ip->family || vip_is_managed(manager, ip) || interfaces_by_address(&manager->interfaces, ip))
                 return NULL;
-        struct neighbor *n = find_neighbor(t, s->ifindex, ip);
+        struct neighbor *n = find_neighbor(manager, s->ifindex, ip);
         if (!n) {
                 n = malloc(sizeof(*n));
                 if (!n)
                         return NULL;
-                *n = (struct neighbor){.next = t->reachability.neighbors,
+                *n = (struct neighbor){.next = manager->reachability.neighbors,
                                        .segment = s,
                                        .ip = *ip,
                                        .answered = INSTANT_LONG_AGO};
-                t->reachability.neighbors = n;
+                manager->reachability.neighbors = n;
         }
         if (!n->groups)
                 text_copy(n->device, sizeof(n->device), a->device);
@@ -58,28 +59,28 @@ static struct neighbor *add_neighbor_dependency(struct address *a, struct networ
         return n;
 }
 
-static void refresh_gateway(struct vip_manager *t, struct network_segment *s, instant now)
+static void refresh_gateway(struct vip_manager *manager, struct network_segment *s, instant now)
 {
         if (!instant_reached(now, s->gateway_refresh_at))
                 return;
-        const struct neighbor *before = find_neighbor(t, s->ifindex, &s->gateway);
+        const struct neighbor *before = find_neighbor(manager, s->ifindex, &s->gateway);
         s->gateway_refresh_at = instant_add(now, PROBE_INTERVAL);
         /* If the default route is gone, forget the gateway, unless this node is cut off from it. A node that
          * is cut off eventually loses a default route that came from DHCP or a router advertisement.
          * Forgetting the gateway would then make it seem that the node had recovered. */
-        if (netlink_get_gateway(&t->requests, s->family, s->ifindex, &s->gateway) < 0 &&
+        if (netlink_get_gateway(&manager->requests, s->family, s->ifindex, &s->gateway) < 0 &&
             !(before && before->isolated))
                 s->gateway.family = 0;
 }
 
 static void register_neighbors_to_probe(struct address *a, instant now)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         struct neighbor *named[VERIFY_NEIGHBORS_MAX];
         size_t count = 0, silent = 0;
 
         a->segment = a->role.group && a->endpoint
-                             ? segment_find_or_add(&t->reachability.segments, a->ifindex, a->ip.family)
+                             ? segment_find_or_add(&manager->reachability.segments, a->ifindex, a->ip.family)
                              : NULL;
         a->gateway = NULL;
         if (!a->segment)
@@ -89,7 +90,7 @@ static void register_neighbors_to_probe(struct address *a, instant now)
                 a->segment->gateway_refresh_at = INSTANT_LONG_AGO;
                 return;
         }
-        refresh_gateway(t, a->segment, now);
+        refresh_gateway(manager, a->segment, now);
         const struct ip *own = vip_routes_default_gateway(a);
         a->gateway = add_neighbor_dependency(a, a->segment, own ? own : &a->segment->gateway);
         if (a->gateway)
@@ -132,14 +133,14 @@ static void record_reply_or_miss(struct neighbor *n, bool round_over, instant as
                 n->answered = asked_at;
 }
 
-struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now)
+struct neighbor *reachability_collect_replies(struct vip_manager *manager, instant now)
 {
-        struct reachability_state *survey = &t->reachability;
+        struct reachability_state *survey = &manager->reachability;
 
         survey->round_over =
                 instant_reached(now, instant_add(survey->round_started, PROBE_ROUND_DURATION_MIN));
         for (struct network_segment *s = survey->segments; s; s = s->next)
-                segment_receive_replies(s, t);
+                segment_receive_replies(s, manager);
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
                 record_reply_or_miss(n, survey->round_over, survey->round_started);
         if (!survey->round_over)
@@ -148,7 +149,7 @@ struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now
                 n->groups = 0;
                 n->is_gateway = n->is_essential = n->has_active_vip = n->has_unverified_vip = false;
         }
-        for (struct address *a = t->first; a; a = a->next) {
+        for (struct address *a = manager->first; a; a = a->next) {
                 register_neighbors_to_probe(a, now);
                 conflict_evaluate_replies(a, now);
         }
@@ -224,9 +225,9 @@ static bool is_probe_due(const struct neighbor *n, instant now)
                instant_reached(now, instant_add(n->answered, PROBE_INTERVAL));
 }
 
-void reachability_send_probes(struct vip_manager *t, instant now)
+void reachability_send_probes(struct vip_manager *manager, instant now)
 {
-        struct reachability_state *survey = &t->reachability;
+        struct reachability_state *survey = &manager->reachability;
 
         if (!survey->round_over)
                 return;
@@ -238,7 +239,7 @@ void reachability_send_probes(struct vip_manager *t, instant now)
                  * booting would take such a request for a conflict in its own duplicate address detection. */
                 n->probe_sent = is_probe_due(n, now) &&
                                 segment_add_query(n->segment, &n->ip, n->ip.family == AF_INET);
-        for (struct address *a = t->first; a; a = a->next) {
+        for (struct address *a = manager->first; a; a = a->next) {
                 if (a->isolated != (find_unreachable_neighbor(a) != NULL))
                         address_schedule_task(a, VIP_TASK_REPORT_ISOLATION, now);
                 if (address_is_held(a) && a->carrier)
@@ -248,7 +249,7 @@ void reachability_send_probes(struct vip_manager *t, instant now)
                 conflict_queue_probe(a, now);
         }
         for (struct network_segment *s = survey->segments; s; s = s->next)
-                segment_send_queries(s, t);
+                segment_send_queries(s, manager);
 }
 
 void reachability_free(struct reachability_state *survey)

@@ -81,7 +81,7 @@ void address_get_problems(const struct address *a, struct address_problems *ret_
 
 /* Reads the replies to the requests that reachability_send_probes() sent. Returns the list of neighbors,
  * which is valid until the next call. */
-struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now);
+struct neighbor *reachability_collect_replies(struct vip_manager *manager, instant now);
 /* Updates the state of each virtual IP from the results for its neighbors, and sends the ARP or NDP requests
  * that are due. */
-void reachability_send_probes(struct vip_manager *t, instant now);
+void reachability_send_probes(struct vip_manager *manager, instant now);

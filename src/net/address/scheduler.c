@@ -54,9 +54,9 @@ static bool must_defer_normal_tasks(struct vip_scheduler *s, instant now)
                instant_before(now, instant_add(s->urgent_deferred_at, NORMAL_TIME_SLICE));
 }
 
-bool vip_should_yield(struct vip_manager *t)
+bool vip_should_yield(struct vip_manager *manager)
 {
-        return must_defer_urgent_tasks(t->scheduler, instant_now());
+        return must_defer_urgent_tasks(manager->scheduler, instant_now());
 }
 
 void vip_scheduler_dequeue(struct address *a)

@@ -24,14 +24,15 @@ static bool may_use_default_route_interface(const struct address *a)
         return !a->wanted_device[0] && !a->had_subnet && a->prefix == 8 * ip_size(&a->ip);
 }
 
-static unsigned get_default_route_ifindex(struct vip_manager *t, sa_family_t family)
+static unsigned get_default_route_ifindex(struct vip_manager *manager, sa_family_t family)
 {
-        struct default_route_cache *d = &t->default_route[family == AF_INET6];
+        struct default_route_cache *d = &manager->default_route[family == AF_INET6];
         instant now = instant_now();
 
         if (instant_reached(now, d->until))
-                *d = (struct default_route_cache){.ifindex = netlink_default_interface(&t->requests, family),
-                                                  .until = instant_add(now, DEFAULT_ROUTE_CACHE_MAX_AGE)};
+                *d = (struct default_route_cache){
+                        .ifindex = netlink_default_interface(&manager->requests, family),
+                        .until = instant_add(now, DEFAULT_ROUTE_CACHE_MAX_AGE)};
         return d->ifindex;
 }
 
@@ -59,16 +60,16 @@ static const struct net_interface *select_interface(struct address *a)
  * a thousand addresses that are added to one interface at once. */
 #define SYSCTL_CACHE_MAX_AGE span_ms(100)
 
-static bool ensure_promote_secondaries(struct vip_manager *t, const struct net_interface *link)
+static bool ensure_promote_secondaries(struct vip_manager *manager, const struct net_interface *link)
 {
-        struct promote_secondaries_cache *p = &t->promotion;
+        struct promote_secondaries_cache *p = &manager->promotion;
         instant now = instant_now();
 
         if (p->ifindex != link->index || instant_reached(now, instant_add(p->read_at, SYSCTL_CACHE_MAX_AGE)))
                 *p = (struct promote_secondaries_cache){
                         .ifindex = link->index,
                         .read_at = now,
-                        .promotes = vip_enable_promote_secondaries(&t->requests, link) == 0};
+                        .promotes = vip_enable_promote_secondaries(&manager->requests, link) == 0};
         return p->promotes;
 }
 

@@ -22,33 +22,33 @@
 /* Returns the node's own addresses, that is, all except virtual IPs. They come from a cache, which is rebuilt
  * when the host's addresses change. There are usually only a few of them, among possibly thousands of virtual
  * IPs. */
-static const struct local_address *get_host_addresses(struct vip_manager *t, size_t *ret_count)
+static const struct local_address *get_host_addresses(struct vip_manager *manager, size_t *ret_count)
 {
-        struct interfaces *all = &t->interfaces;
+        struct interfaces *all = &manager->interfaces;
 
-        if (t->own_cache_version != all->own_changes + 1) {
+        if (manager->own_cache_version != all->own_changes + 1) {
                 struct local_address *own = calloc(all->addresses.count + 1, sizeof(*own));
                 size_t count = 0;
                 for (size_t i = 0; own && i < all->addresses.count; i++) {
                         struct local_address *a = &all->addresses.list[i];
-                        a->is_vip = a->is_vip || vip_is_managed(t, &a->ip);
+                        a->is_vip = a->is_vip || vip_is_managed(manager, &a->ip);
                         if (!a->is_vip)
                                 own[count++] = *a;
                 }
-                free(t->own);
-                t->own = own;
-                t->own_count = count;
-                t->own_cache_version = all->own_changes + 1;
+                free(manager->own);
+                manager->own = own;
+                manager->own_count = count;
+                manager->own_cache_version = all->own_changes + 1;
         }
-        *ret_count = t->own_count;
-        return t->own;
+        *ret_count = manager->own_count;
+        return manager->own;
 }
 
-void vip_invalidate_host_addresses(struct vip_manager *t)
+void vip_invalidate_host_addresses(struct vip_manager *manager)
 {
-        for (size_t i = 0; i < t->interfaces.addresses.count; i++)
-                t->interfaces.addresses.list[i].is_vip = false;
-        t->own_cache_version = 0;
+        for (size_t i = 0; i < manager->interfaces.addresses.count; i++)
+                manager->interfaces.addresses.list[i].is_vip = false;
+        manager->own_cache_version = 0;
 }
 
 static bool is_in_same_subnet(const struct address *a, const struct local_address *own)

@@ -33,11 +33,11 @@ void vip_verify_start(struct address *a, instant now)
 
 static void add_neighbor_to_query(struct address *a, const struct ip *ip)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         bool multicast = ip->family == AF_INET6 ? ip->bytes[0] == 0xff : ip->bytes[0] >= 224;
 
         if (ip->family != a->ip.family || multicast || ip_equal(ip, &a->ip) ||
-            interfaces_by_address(&t->interfaces, ip) || a->queried_count == VERIFY_NEIGHBORS_MAX)
+            interfaces_by_address(&manager->interfaces, ip) || a->queried_count == VERIFY_NEIGHBORS_MAX)
                 return;
         for (size_t i = 0; i < a->queried_count; i++)
                 if (ip_equal(&a->queried[i], ip))
@@ -49,16 +49,16 @@ static void add_neighbor_to_query(struct address *a, const struct ip *ip)
  * cached briefly, because hundreds of addresses ask at the same time. */
 static const struct neighbor_cache *get_cached_neighbors(const struct address *a, instant now)
 {
-        struct vip_manager *t = a->manager;
-        struct neighbor_cache *n = &t->neighbours[a->ip.family == AF_INET6];
+        struct vip_manager *manager = a->manager;
+        struct neighbor_cache *n = &manager->neighbours[a->ip.family == AF_INET6];
 
         if (n->ifindex == a->ifindex &&
             instant_before(now, instant_add(n->read_at, span_ms(NEIGHBOR_CACHE_MAX_AGE_MS))))
                 return n;
         *n = (struct neighbor_cache){.ifindex = a->ifindex, .read_at = now};
-        if (netlink_get_gateway(&t->requests, a->ip.family, a->ifindex, &n->gateway) < 0)
+        if (netlink_get_gateway(&manager->requests, a->ip.family, a->ifindex, &n->gateway) < 0)
                 n->gateway.family = 0;
-        n->count = netlink_list_neighbors(&t->requests, a->ip.family, a->ifindex, n->known,
+        n->count = netlink_list_neighbors(&manager->requests, a->ip.family, a->ifindex, n->known,
                                           ARRAY_SIZE(n->known));
         return n;
 }
@@ -189,16 +189,16 @@ void vip_verify_on_reply(struct address *a, const struct ip *by, instant now)
 
 const char *vip_verify_status_text(const struct address *a)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
         span age = span_between(a->verified_at, instant_now());
         char time[SPAN_TEXT_SIZE];
 
         if (age.us > VERIFIED_MAX_AGE.us)
-                text_format(t->verify_status_buffer, sizeof(t->verify_status_buffer),
+                text_format(manager->verify_status_buffer, sizeof(manager->verify_status_buffer),
                             "assigned to %s, last verified %s ago", a->device,
                             duration_format(span_s(age.us / 60000000 * 60), time));
         else
-                text_format(t->verify_status_buffer, sizeof(t->verify_status_buffer),
+                text_format(manager->verify_status_buffer, sizeof(manager->verify_status_buffer),
                             "%s, confirmed %d s ago", a->text, (int)(age.us / 1000000));
-        return t->verify_status_buffer;
+        return manager->verify_status_buffer;
 }

@@ -16,9 +16,9 @@
 
 bool vip_is_managed(void *takeover, const struct ip *ip)
 {
-        const struct vip_manager *t = takeover;
+        const struct vip_manager *manager = takeover;
 
-        return address_table_find(&t->vips, ip, NULL) != NULL;
+        return address_table_find(&manager->vips, ip, NULL) != NULL;
 }
 
 /* Updates all addresses after a change of the interface tables. An event callback can free any address. The
@@ -26,41 +26,41 @@ bool vip_is_managed(void *takeover, const struct ip *ip)
  * iteration of the event loop. */
 static void on_interfaces_changed(void *user)
 {
-        struct vip_manager *t = user;
+        struct vip_manager *manager = user;
 
         /* Attach the eBPF lease filter to new interfaces first, because the loop below might add an address
          * to one of them. */
-        vip_gate_attach_missing(t);
-        for (struct address *a = t->first; a; a = a->next)
+        vip_gate_attach_missing(manager);
+        for (struct address *a = manager->first; a; a = a->next)
                 if (!a->freed)
                         address_sync_with_interface(a);
-        neighbor_retry_unresolved(&t->requests, &t->interfaces);
-        vmac_schedule_update(t);
+        neighbor_retry_unresolved(&manager->requests, &manager->interfaces);
+        vmac_schedule_update(manager);
 }
 
 int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover)
 {
-        struct vip_manager *t = calloc(1, sizeof(*t));
+        struct vip_manager *manager = calloc(1, sizeof(*manager));
         char cause[PRIVILEGE_TEXT_SIZE];
         int r;
 
-        if (!t)
+        if (!manager)
                 return -ENOMEM;
-        t->loop = loop;
-        t->created_at = instant_now();
-        t->lease_end = t->resets_started = t->reachability.round_started = INSTANT_LONG_AGO;
-        t->sender = neighbor_open_send_socket();
-        if (t->sender < 0)
+        manager->loop = loop;
+        manager->created_at = instant_now();
+        manager->lease_end = manager->resets_started = manager->reachability.round_started = INSTANT_LONG_AGO;
+        manager->sender = neighbor_open_send_socket();
+        if (manager->sender < 0)
                 log_error("cannot open the packet socket for ARP and IPv6 neighbor discovery: %s",
-                          privilege_explain_error(CAP_NET_RAW, t->sender, cause));
-        r = t->sender < 0 ? t->sender : netlink_open(&t->requests);
+                          privilege_explain_error(CAP_NET_RAW, manager->sender, cause));
+        r = manager->sender < 0 ? manager->sender : netlink_open(&manager->requests);
         if (r == 0)
-                r = netlink_monitor_new(loop, &t->requests, &t->interfaces, on_interfaces_changed, t,
-                                        &t->monitor);
+                r = netlink_monitor_new(loop, &manager->requests, &manager->interfaces, on_interfaces_changed,
+                                        manager, &manager->monitor);
         if (r == 0)
-                r = vip_scheduler_new(loop, &t->scheduler);
+                r = vip_scheduler_new(loop, &manager->scheduler);
         if (r < 0) {
-                vip_manager_free(t);
+                vip_manager_free(manager);
                 return r;
         }
         r = tcp_reset_check_support();
@@ -69,35 +69,35 @@ int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover)
                 log_info(
                         "the kernel cannot reset TCP connections (%s); when a group moves, clients that are waiting for a response will have to time out before they reconnect",
                         strerror(-r));
-        *ret_takeover = t;
+        *ret_takeover = manager;
         return 0;
 }
 
-void vip_manager_free(struct vip_manager *t)
+void vip_manager_free(struct vip_manager *manager)
 {
-        if (!t)
+        if (!manager)
                 return;
-        assert(!t->first);
-        vmac_worker_free(t->vmac_worker);
-        reachability_free(&t->reachability);
-        vip_scheduler_free(t->scheduler);
-        netlink_monitor_free(t->monitor);
-        gate_worker_free(t->gate_worker);
-        lease_gate_free(t->gate);
-        netlink_close(&t->requests);
-        if (t->sender >= 0)
-                close(t->sender);
-        interfaces_free(&t->interfaces);
-        address_table_free(&t->vips);
-        free(t->gate_exclude);
-        free(t->own);
-        free(t);
+        assert(!manager->first);
+        vmac_worker_free(manager->vmac_worker);
+        reachability_free(&manager->reachability);
+        vip_scheduler_free(manager->scheduler);
+        netlink_monitor_free(manager->monitor);
+        gate_worker_free(manager->gate_worker);
+        lease_gate_free(manager->gate);
+        netlink_close(&manager->requests);
+        if (manager->sender >= 0)
+                close(manager->sender);
+        interfaces_free(&manager->interfaces);
+        address_table_free(&manager->vips);
+        free(manager->gate_exclude);
+        free(manager->own);
+        free(manager);
 }
 
-bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name[static VIP_IFNAME_SIZE],
-                        bool *ret_carrier)
+bool vip_find_interface(struct vip_manager *manager, const struct ip *local,
+                        char name[static VIP_IFNAME_SIZE], bool *ret_carrier)
 {
-        const struct net_interface *link = interfaces_by_address(&t->interfaces, local);
+        const struct net_interface *link = interfaces_by_address(&manager->interfaces, local);
 
         if (!link)
                 return false;

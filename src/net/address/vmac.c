@@ -40,16 +40,16 @@ void vmac_unbind_interface(struct address *a)
 
 void vmac_bind_interface(struct address *a)
 {
-        struct vip_manager *t = a->manager;
+        struct vip_manager *manager = a->manager;
 
         if (!a->vmac.wanted)
                 return;
         a->vmac.name[0] = '\0';
         if (a->ifindex)
-                vmac_link_name(t->instance, a->ifindex, a->vmac.mac, a->vmac.name);
+                vmac_link_name(manager->instance, a->ifindex, a->vmac.mac, a->vmac.name);
         const struct net_interface *link =
-                a->endpoint ? interfaces_by_name(&t->interfaces, a->vmac.name) : NULL;
-        vmac_schedule_update(t);
+                a->endpoint ? interfaces_by_name(&manager->interfaces, a->vmac.name) : NULL;
+        vmac_schedule_update(manager);
         if ((link ? link->index : 0) == a->vmac.ifindex)
                 return;
         vmac_unbind_interface(a);
@@ -57,7 +57,7 @@ void vmac_bind_interface(struct address *a)
                 return;
         const struct neighbor_interface place = {
                 .ifindex = link->index, .device = link->name, .own_mac = a->vmac.mac};
-        int r = neighbor_endpoint_new(t->loop, t->sender, &t->listeners, &place, &a->ip,
+        int r = neighbor_endpoint_new(manager->loop, manager->sender, &manager->listeners, &place, &a->ip,
                                       address_on_neighbor_event, a, &a->vmac.other_endpoint);
         if (r == 0) {
                 a->vmac.ifindex = link->index;
@@ -130,36 +130,36 @@ int vmac_allow_traffic(struct address *a)
                                 : lease_gate_add_mac(a->manager->gate, link->index, link->mac, true);
 }
 
-int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool leased)
+int vmac_register_in_gate(struct vip_manager *manager, const struct ip *ip, bool leased)
 {
         const struct local_address *here = NULL;
         int r = 0;
 
-        while (r == 0 && (here = address_table_find(&t->interfaces.addresses, ip, here)) != NULL) {
-                const struct net_interface *link = interfaces_by_index(&t->interfaces, here->ifindex);
-                if (link && vmac_link_is_ours(t->instance, link))
-                        r = lease_gate_add_mac(t->gate, link->index, link->mac, leased);
+        while (r == 0 && (here = address_table_find(&manager->interfaces.addresses, ip, here)) != NULL) {
+                const struct net_interface *link = interfaces_by_index(&manager->interfaces, here->ifindex);
+                if (link && vmac_link_is_ours(manager->instance, link))
+                        r = lease_gate_add_mac(manager->gate, link->index, link->mac, leased);
         }
         return r;
 }
 
-int vmac_block_if_unused(struct vip_manager *t, unsigned ifindex)
+int vmac_block_if_unused(struct vip_manager *manager, unsigned ifindex)
 {
-        const struct net_interface *link = interfaces_by_index(&t->interfaces, ifindex);
+        const struct net_interface *link = interfaces_by_index(&manager->interfaces, ifindex);
 
-        if (!t->gate || !link)
+        if (!manager->gate || !link)
                 return 0;
-        for (const struct address *a = t->first; a; a = a->next)
+        for (const struct address *a = manager->first; a; a = a->next)
                 if (a->vmac.ifindex == ifindex && address_is_held(a) && !a->lease_lapsed)
                         return 0;
-        return lease_gate_add_mac(t->gate, ifindex, link->mac, false);
+        return lease_gate_add_mac(manager->gate, ifindex, link->mac, false);
 }
 
-void vmac_block_all(struct vip_manager *t)
+void vmac_block_all(struct vip_manager *manager)
 {
-        for (size_t i = 0; i < t->interfaces.link_count; i++) {
-                const struct net_interface *link = &t->interfaces.links[i];
-                if (vmac_link_is_ours(t->instance, link))
-                        lease_gate_add_mac(t->gate, link->index, link->mac, false);
+        for (size_t i = 0; i < manager->interfaces.link_count; i++) {
+                const struct net_interface *link = &manager->interfaces.links[i];
+                if (vmac_link_is_ours(manager->instance, link))
+                        lease_gate_add_mac(manager->gate, link->index, link->mac, false);
         }
 }

@@ -41,18 +41,19 @@ struct vmac_worker {
 
 static void run_job(void *user)
 {
-        struct vmac_worker *k = user;
-        struct vmac_job *j = &k->job;
-        int r = j->action == ACTION_CREATE ? vmac_link_create(&k->requests, j->name, j->parent, j->mac) : 0;
+        struct vmac_worker *worker = user;
+        struct vmac_job *j = &worker->job;
+        int r = j->action == ACTION_CREATE ? vmac_link_create(&worker->requests, j->name, j->parent, j->mac)
+                                           : 0;
 
         /* Set the sysctls again each time the interface is brought up, because udev may have overwritten them
          * after the interface was created. */
         if (r == 0 && (j->action == ACTION_CREATE || j->action == ACTION_UP))
                 r = vmac_link_configure(j->name, j->parent_name, j->ipv4);
         if (r == 0 && (j->action == ACTION_UP || j->action == ACTION_DOWN))
-                r = vmac_link_set_admin_state(&k->requests, j->ifindex, j->action == ACTION_UP);
+                r = vmac_link_set_admin_state(&worker->requests, j->ifindex, j->action == ACTION_UP);
         if (j->action == ACTION_DELETE)
-                r = vmac_link_delete(&k->requests, j->ifindex);
+                r = vmac_link_delete(&worker->requests, j->ifindex);
         j->error = r;
 }
 
@@ -85,14 +86,16 @@ static struct vmac_job setup_job_for_address(const struct address *a, instant no
         return j;
 }
 
-static struct vmac_job cleanup_job_for_macvlan(const struct vip_manager *t, const struct net_interface *link)
+static struct vmac_job cleanup_job_for_macvlan(const struct vip_manager *manager,
+                                               const struct net_interface *link)
 {
         struct vmac_job j = {.ifindex = link->index, .mac = link->mac};
         bool known = false;
 
-        if (!vmac_link_is_ours(t->instance, link) || vmac_link_has_ip_address(&t->interfaces, link))
+        if (!vmac_link_is_ours(manager->instance, link) ||
+            vmac_link_has_ip_address(&manager->interfaces, link))
                 return j;
-        for (const struct address *a = t->first; a; a = a->next) {
+        for (const struct address *a = manager->first; a; a = a->next) {
                 if (uses_macvlan(a, link->name) && needs_macvlan_up(a))
                         return j;
                 known |= uses_macvlan(a, link->name);
@@ -102,70 +105,71 @@ static struct vmac_job cleanup_job_for_macvlan(const struct vip_manager *t, cons
         return j;
 }
 
-static struct vmac_job most_urgent_job(const struct vmac_worker *k, instant now)
+static struct vmac_job most_urgent_job(const struct vmac_worker *worker, instant now)
 {
-        const struct vip_manager *t = k->manager;
+        const struct vip_manager *manager = worker->manager;
         struct vmac_job best = {0};
 
-        for (const struct address *a = t->first; a; a = a->next) {
+        for (const struct address *a = manager->first; a; a = a->next) {
                 struct vmac_job j = setup_job_for_address(a, now);
                 best = j.action > best.action ? j : best;
         }
-        for (size_t i = 0; i < t->interfaces.link_count && instant_reached(now, k->cleanup_retry_at); i++) {
-                struct vmac_job j = cleanup_job_for_macvlan(t, &t->interfaces.links[i]);
+        for (size_t i = 0;
+             i < manager->interfaces.link_count && instant_reached(now, worker->cleanup_retry_at); i++) {
+                struct vmac_job j = cleanup_job_for_macvlan(manager, &manager->interfaces.links[i]);
                 best = j.action > best.action ? j : best;
         }
-        for (const struct address *a = t->first; a; a = a->next)
+        for (const struct address *a = manager->first; a; a = a->next)
                 best.ipv4 |= uses_macvlan(a, best.name) && a->ip.family == AF_INET;
         return best;
 }
 
-static bool has_failed_job_to_retry(const struct vmac_worker *k, instant now)
+static bool has_failed_job_to_retry(const struct vmac_worker *worker, instant now)
 {
-        for (const struct address *a = k->manager->first; a; a = a->next)
+        for (const struct address *a = worker->manager->first; a; a = a->next)
                 if (a->vmac.error)
                         return true;
-        return instant_before(now, k->cleanup_retry_at);
+        return instant_before(now, worker->cleanup_retry_at);
 }
 
 static void on_job_done(void *user);
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct vmac_worker *k = timer->data;
-        struct vip_manager *t = k->manager;
+        struct vmac_worker *worker = timer->data;
+        struct vip_manager *manager = worker->manager;
         instant now = instant_now();
 
-        if (worker_is_busy(k->thread))
+        if (worker_is_busy(worker->thread))
                 return;
-        k->job = most_urgent_job(k, now);
-        if (k->job.action == ACTION_UP)
-                k->job.error = vmac_block_if_unused(t, k->job.ifindex);
-        if (k->job.action == ACTION_DELETE && t->gate)
-                lease_gate_remove_mac(t->gate, k->job.ifindex, k->job.mac);
-        if (k->job.error)
-                on_job_done(k);
-        else if (k->job.action != ACTION_NONE)
-                worker_request_run(k->thread);
-        else if (has_failed_job_to_retry(k, now))
-                uv_timer_start(&k->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY_DELAY), 0);
+        worker->job = most_urgent_job(worker, now);
+        if (worker->job.action == ACTION_UP)
+                worker->job.error = vmac_block_if_unused(manager, worker->job.ifindex);
+        if (worker->job.action == ACTION_DELETE && manager->gate)
+                lease_gate_remove_mac(manager->gate, worker->job.ifindex, worker->job.mac);
+        if (worker->job.error)
+                on_job_done(worker);
+        else if (worker->job.action != ACTION_NONE)
+                worker_request_run(worker->thread);
+        else if (has_failed_job_to_retry(worker, now))
+                uv_timer_start(&worker->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY_DELAY), 0);
 }
 
 /* Stores the job's result in the addresses that use the macvlan interface. The next job is chosen a
  * millisecond later, when the kernel's notification of this change has been read. */
 static void on_job_done(void *user)
 {
-        struct vmac_worker *k = user;
-        const struct vmac_job *j = &k->job;
+        struct vmac_worker *worker = user;
+        const struct vmac_job *j = &worker->job;
         instant now = instant_now();
 
-        uv_timer_start(&k->timer, on_timer, 1, 0);
+        uv_timer_start(&worker->timer, on_timer, 1, 0);
         if (j->action == ACTION_DOWN || j->action == ACTION_DELETE) {
                 if (j->error)
-                        k->cleanup_retry_at = instant_add(now, VMAC_RETRY_DELAY);
+                        worker->cleanup_retry_at = instant_add(now, VMAC_RETRY_DELAY);
                 return;
         }
-        for (struct address *a = k->manager->first; a; a = a->next) {
+        for (struct address *a = worker->manager->first; a; a = a->next) {
                 if (!uses_macvlan(a, j->name))
                         continue;
                 a->vmac.error = j->error;
@@ -175,51 +179,52 @@ static void on_job_done(void *user)
         }
 }
 
-int vmac_worker_start(struct vip_manager *t)
+int vmac_worker_start(struct vip_manager *manager)
 {
-        if (t->vmac_worker)
+        if (manager->vmac_worker)
                 return 0;
-        struct vmac_worker *k = calloc(1, sizeof(*k));
-        if (!k)
+        struct vmac_worker *worker = calloc(1, sizeof(*worker));
+        if (!worker)
                 return -ENOMEM;
-        k->manager = t;
+        worker->manager = manager;
         /* The thread has real-time priority, because a failover waits for it. */
-        const struct worker_setup setup = {.loop = t->loop,
+        const struct worker_setup setup = {.loop = manager->loop,
                                            .policy = SCHED_RR,
                                            .priority = 1,
                                            .work = run_job,
                                            .on_done = on_job_done,
-                                           .user = k};
-        int r = netlink_open(&k->requests);
+                                           .user = worker};
+        int r = netlink_open(&worker->requests);
         if (r == 0)
-                r = worker_new(&setup, &k->thread);
+                r = worker_new(&setup, &worker->thread);
         if (r < 0) {
-                netlink_close(&k->requests);
-                free(k);
+                netlink_close(&worker->requests);
+                free(worker);
                 return r;
         }
-        uv_timer_init(t->loop, &k->timer);
-        k->timer.data = k;
-        t->vmac_worker = k;
+        uv_timer_init(manager->loop, &worker->timer);
+        worker->timer.data = worker;
+        manager->vmac_worker = worker;
         return 0;
 }
 
-void vmac_schedule_update(struct vip_manager *t)
+void vmac_schedule_update(struct vip_manager *manager)
 {
         /* Start the worker even if no address needs it, if an earlier configuration has left a macvlan
          * interface that must be deleted. */
-        for (size_t i = 0; !t->vmac_worker && i < t->interfaces.link_count; i++)
-                if (vmac_link_is_ours(t->instance, &t->interfaces.links[i]) && vmac_worker_start(t) < 0)
+        for (size_t i = 0; !manager->vmac_worker && i < manager->interfaces.link_count; i++)
+                if (vmac_link_is_ours(manager->instance, &manager->interfaces.links[i]) &&
+                    vmac_worker_start(manager) < 0)
                         return;
-        if (t->vmac_worker)
-                uv_timer_start(&t->vmac_worker->timer, on_timer, 0, 0);
+        if (manager->vmac_worker)
+                uv_timer_start(&manager->vmac_worker->timer, on_timer, 0, 0);
 }
 
-void vmac_worker_free(struct vmac_worker *k)
+void vmac_worker_free(struct vmac_worker *worker)
 {
-        if (!k)
+        if (!worker)
                 return;
-        worker_free(k->thread);
-        netlink_close(&k->requests);
-        uv_close((uv_handle_t *)&k->timer, loop_free_handle_data);
+        worker_free(worker->thread);
+        netlink_close(&worker->requests);
+        uv_close((uv_handle_t *)&worker->timer, loop_free_handle_data);
 }

@@ -26,7 +26,7 @@ static void derive_key_material(const struct key *from, const char *purpose, con
         sodium_memzero(&state, sizeof(state));
 }
 
-void cipher_init(struct packet_cipher *s, const char *cluster, const struct keyring *keys)
+void cipher_init(struct packet_cipher *cipher, const char *cluster, const struct keyring *keys)
 {
         uint8_t id[crypto_generichash_BYTES];
         struct reader r;
@@ -34,16 +34,18 @@ void cipher_init(struct packet_cipher *s, const char *cluster, const struct keyr
 
         assert(ready != -1);
         assert(keys->count > 0 && keys->count <= KEYS_MAX);
-        *s = (struct packet_cipher){.cluster = text_hash(cluster), .count = keys->count};
+        *cipher = (struct packet_cipher){.cluster = text_hash(cluster), .count = keys->count};
         for (size_t i = 0; i < keys->count; i++) {
-                derive_key_material(&keys->key[i], "haven packet seal 1", cluster, s->key[i].key, KEY_BYTES);
+                derive_key_material(&keys->key[i], "haven packet seal 1", cluster, cipher->key[i].key,
+                                    KEY_BYTES);
                 derive_key_material(&keys->key[i], "haven packet key id 1", cluster, id, sizeof(id));
                 reader_init(&r, id, sizeof(id));
-                s->key[i].id = reader_get_u32(&r);
+                cipher->key[i].id = reader_get_u32(&r);
         }
 }
 
-void cipher_init_with_second_key(struct packet_cipher *s, const char *cluster, const struct keyring *keys)
+void cipher_init_with_second_key(struct packet_cipher *cipher, const char *cluster,
+                                 const struct keyring *keys)
 {
         struct keyring other = *keys;
 
@@ -51,7 +53,7 @@ void cipher_init_with_second_key(struct packet_cipher *s, const char *cluster, c
                 other.key[0] = keys->key[1];
                 other.key[1] = keys->key[0];
         }
-        cipher_init(s, cluster, &other);
+        cipher_init(cipher, cluster, &other);
         key_wipe(&other);
 }
 
@@ -64,9 +66,9 @@ bool cipher_equal(const struct packet_cipher *a, const struct packet_cipher *b)
         return equal;
 }
 
-void cipher_wipe(struct packet_cipher *s)
+void cipher_wipe(struct packet_cipher *cipher)
 {
-        sodium_memzero(s, sizeof(*s));
+        sodium_memzero(cipher, sizeof(*cipher));
 }
 
 static void put_header(struct writer *w, uint32_t cluster, uint32_t key, const uint8_t *nonce)
@@ -78,8 +80,9 @@ static void put_header(struct writer *w, uint32_t cluster, uint32_t key, const u
         writer_put_bytes(w, nonce, CIPHER_NONCE_SIZE);
 }
 
-int cipher_encrypt_with_nonce(const struct packet_cipher *s, const uint8_t nonce[static CIPHER_NONCE_SIZE],
-                              const uint8_t *body, size_t n, uint8_t *packet, size_t size)
+int cipher_encrypt_with_nonce(const struct packet_cipher *cipher,
+                              const uint8_t nonce[static CIPHER_NONCE_SIZE], const uint8_t *body, size_t n,
+                              uint8_t *packet, size_t size)
 {
         struct writer w;
         unsigned long long sealed;
@@ -87,14 +90,15 @@ int cipher_encrypt_with_nonce(const struct packet_cipher *s, const uint8_t nonce
         if (n > PACKET_BODY_MAX || size < PACKET_HEADER_SIZE + n + PACKET_TAG_SIZE)
                 return -EMSGSIZE;
         writer_init(&w, packet, PACKET_HEADER_SIZE);
-        put_header(&w, s->cluster, s->key[0].id, nonce);
+        put_header(&w, cipher->cluster, cipher->key[0].id, nonce);
         assert(!w.failed && w.at == packet + PACKET_HEADER_SIZE);
         crypto_aead_xchacha20poly1305_ietf_encrypt(packet + PACKET_HEADER_SIZE, &sealed, body, n, packet,
-                                                   PACKET_HEADER_SIZE, NULL, nonce, s->key[0].key);
+                                                   PACKET_HEADER_SIZE, NULL, nonce, cipher->key[0].key);
         return (int)(PACKET_HEADER_SIZE + sealed);
 }
 
-int cipher_encrypt(const struct packet_cipher *s, const uint8_t *body, size_t n, uint8_t *packet, size_t size)
+int cipher_encrypt(const struct packet_cipher *cipher, const uint8_t *body, size_t n, uint8_t *packet,
+                   size_t size)
 {
         uint8_t nonce[CIPHER_NONCE_SIZE];
 
@@ -104,10 +108,10 @@ int cipher_encrypt(const struct packet_cipher *s, const uint8_t *body, size_t n,
          * all of these happen. 192 random bits from the kernel do not repeat, and need no state that survives
          * a restart. */
         randombytes_buf(nonce, sizeof(nonce));
-        return cipher_encrypt_with_nonce(s, nonce, body, n, packet, size);
+        return cipher_encrypt_with_nonce(cipher, nonce, body, n, packet, size);
 }
 
-enum packet_result cipher_decrypt(const struct packet_cipher *s, const uint8_t *packet, size_t n,
+enum packet_result cipher_decrypt(const struct packet_cipher *cipher, const uint8_t *packet, size_t n,
                                   uint8_t *body, size_t *ret_n)
 {
         struct reader r;
@@ -128,17 +132,17 @@ enum packet_result cipher_decrypt(const struct packet_cipher *s, const uint8_t *
                 return PACKET_TOO_LONG;
         if (version != PACKET_VERSION)
                 return PACKET_BAD_MAGIC;
-        if (reader_get_u32(&r) != s->cluster)
+        if (reader_get_u32(&r) != cipher->cluster)
                 return PACKET_OTHER_CLUSTER;
         uint32_t id = reader_get_u32(&r);
         const uint8_t *nonce = reader_get_bytes(&r, CIPHER_NONCE_SIZE);
-        for (size_t i = 0; i < s->count; i++) {
-                if (s->key[i].id != id)
+        for (size_t i = 0; i < cipher->count; i++) {
+                if (cipher->key[i].id != id)
                         continue;
                 known = true;
                 if (crypto_aead_xchacha20poly1305_ietf_decrypt(
                             body, &opened, NULL, packet + PACKET_HEADER_SIZE, n - PACKET_HEADER_SIZE, packet,
-                            PACKET_HEADER_SIZE, nonce, s->key[i].key) != 0)
+                            PACKET_HEADER_SIZE, nonce, cipher->key[i].key) != 0)
                         continue;
                 *ret_n = (size_t)opened;
                 return PACKET_ACCEPTED;
@@ -155,10 +159,10 @@ uint32_t cipher_packet_key_id(const uint8_t *packet)
         return reader_get_u32(&r);
 }
 
-bool cipher_has_key(const struct packet_cipher *s, uint32_t id)
+bool cipher_has_key(const struct packet_cipher *cipher, uint32_t id)
 {
-        for (size_t i = 0; i < s->count; i++)
-                if (s->key[i].id == id)
+        for (size_t i = 0; i < cipher->count; i++)
+                if (cipher->key[i].id == id)
                         return true;
         return false;
 }

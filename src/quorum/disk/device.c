@@ -30,79 +30,82 @@ static int open_direct_if_possible(const char *path, int flags, bool *ret_direct
         return fd == -1 ? -errno : fd;
 }
 
-static int read_device_size(struct disk_device *a, char why[static DISK_ERROR_SIZE])
+static int read_device_size(struct disk_device *device, char why[static DISK_ERROR_SIZE])
 {
         struct stat is;
 
-        if (fstat(a->fd, &is) == -1)
+        if (fstat(device->fd, &is) == -1)
                 return -errno;
-        a->block_device = S_ISBLK(is.st_mode);
-        if (!a->block_device && !S_ISREG(is.st_mode)) {
+        device->block_device = S_ISBLK(is.st_mode);
+        if (!device->block_device && !S_ISREG(is.st_mode)) {
                 snprintf(why, DISK_ERROR_SIZE, "is neither a block device nor a file; check the path");
                 return -EINVAL;
         }
-        a->bytes = (uint64_t)is.st_size;
-        if (a->block_device && ioctl(a->fd, BLKGETSIZE64, &a->bytes) == -1)
+        device->bytes = (uint64_t)is.st_size;
+        if (device->block_device && ioctl(device->fd, BLKGETSIZE64, &device->bytes) == -1)
                 return -errno;
         return 0;
 }
 
-int disk_device_open(struct disk_device *a, const char *path, bool write, char why[static DISK_ERROR_SIZE])
+int disk_device_open(struct disk_device *device, const char *path, bool write,
+                     char why[static DISK_ERROR_SIZE])
 {
         int flags = O_CLOEXEC | O_NOCTTY | (write ? O_RDWR | O_DSYNC : O_RDONLY);
 
         why[0] = '\0';
-        *a = (struct disk_device){0};
-        a->fd = open_direct_if_possible(path, flags, &a->direct);
-        int error = a->fd < 0 ? a->fd : read_device_size(a, why);
+        *device = (struct disk_device){0};
+        device->fd = open_direct_if_possible(path, flags, &device->direct);
+        int error = device->fd < 0 ? device->fd : read_device_size(device, why);
         if (error && why[0] == '\0')
                 snprintf(why, DISK_ERROR_SIZE, "cannot be opened: %s", strerror(-error));
         if (error)
-                disk_device_close(a);
+                disk_device_close(device);
         return error;
 }
 
-void disk_device_close(struct disk_device *a)
+void disk_device_close(struct disk_device *device)
 {
-        if (a->fd >= 0)
-                close(a->fd);
-        a->fd = -1;
+        if (device->fd >= 0)
+                close(device->fd);
+        device->fd = -1;
 }
 
 /* --- Block I/O --- */
 
-int disk_device_read(const struct disk_device *a, uint64_t at, uint8_t *bytes, size_t n)
+int disk_device_read(const struct disk_device *device, uint64_t at, uint8_t *bytes, size_t n)
 {
-        return io_pread_all(a->fd, bytes, n, at);
+        return io_pread_all(device->fd, bytes, n, at);
 }
 
-int disk_device_write(const struct disk_device *a, uint64_t at, const uint8_t *bytes, size_t n)
+int disk_device_write(const struct disk_device *device, uint64_t at, const uint8_t *bytes, size_t n)
 {
-        return io_pwrite_all(a->fd, bytes, n, at);
+        return io_pwrite_all(device->fd, bytes, n, at);
 }
 
 /* Reads a record or a message of variable length at offset `at`. Reads the first block, calls `length` on
  * that block to get the total length, and then reads the rest. */
-static int read_record_or_message(const struct disk_device *a, uint64_t at, uint8_t *bytes,
+static int read_record_or_message(const struct disk_device *device, uint64_t at, uint8_t *bytes,
                                   size_t (*length)(const uint8_t block[static DISK_BLOCK_SIZE]),
                                   size_t *ret_n)
 {
-        int error = disk_device_read(a, at, bytes, DISK_BLOCK_SIZE);
+        int error = disk_device_read(device, at, bytes, DISK_BLOCK_SIZE);
 
         if (error)
                 return error;
         *ret_n = length(bytes);
-        return *ret_n == DISK_BLOCK_SIZE ? 0
-                                         : disk_device_read(a, at + DISK_BLOCK_SIZE, bytes + DISK_BLOCK_SIZE,
-                                                            *ret_n - DISK_BLOCK_SIZE);
+        return *ret_n == DISK_BLOCK_SIZE
+                       ? 0
+                       : disk_device_read(device, at + DISK_BLOCK_SIZE, bytes + DISK_BLOCK_SIZE,
+                                          *ret_n - DISK_BLOCK_SIZE);
 }
 
-static int read_both_records(const struct disk_device *a, uint8_t node, uint8_t *bytes, size_t n[static 2])
+static int read_both_records(const struct disk_device *device, uint8_t node, uint8_t *bytes,
+                             size_t n[static 2])
 {
         int error = 0;
 
         for (unsigned i = 0; i < 2 && !error; i++)
-                error = read_record_or_message(a, disk_record_offset(node, i),
+                error = read_record_or_message(device, disk_record_offset(node, i),
                                                bytes + i * (size_t)DISK_RECORD_SIZE, disk_record_length,
                                                &n[i]);
         return error;
@@ -127,19 +130,19 @@ static bool has_torn_record(const struct disk_header *h, uint8_t node, const uin
  * overwritten after it was read, so the newest finished write could be missed. In that case both records are
  * reread, until neither is torn or two passes in a row return the same bytes. This is the "double collect" of
  * Afek et al., "Atomic Snapshots of Shared Memory". */
-int disk_device_read_records(const struct disk_device *a, const struct disk_header *h, uint8_t node,
+int disk_device_read_records(const struct disk_device *device, const struct disk_header *h, uint8_t node,
                              uint8_t *bytes, size_t ret_n[static 2])
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t before[2 * DISK_RECORD_SIZE];
         size_t before_n[2];
-        int error = read_both_records(a, node, bytes, ret_n);
+        int error = read_both_records(device, node, bytes, ret_n);
 
         for (unsigned tries = 0; !error && has_torn_record(h, node, bytes, ret_n); tries++) {
                 if (tries == REREADS_MAX)
                         return -EAGAIN;
                 memcpy(before, bytes, sizeof(before));
                 memcpy(before_n, ret_n, sizeof(before_n));
-                error = read_both_records(a, node, bytes, ret_n);
+                error = read_both_records(device, node, bytes, ret_n);
                 if (!error && before_n[0] == ret_n[0] && before_n[1] == ret_n[1] &&
                     memcmp(before, bytes, ret_n[0]) == 0 &&
                     memcmp(before + DISK_RECORD_SIZE, bytes + DISK_RECORD_SIZE, ret_n[1]) == 0)
@@ -148,10 +151,11 @@ int disk_device_read_records(const struct disk_device *a, const struct disk_head
         return error;
 }
 
-int disk_device_read_message(const struct disk_device *a, uint8_t from, uint8_t to, uint8_t *bytes,
+int disk_device_read_message(const struct disk_device *device, uint8_t from, uint8_t to, uint8_t *bytes,
                              size_t *ret_n)
 {
-        return read_record_or_message(a, disk_message_offset(from, to), bytes, disk_message_length, ret_n);
+        return read_record_or_message(device, disk_message_offset(from, to), bytes, disk_message_length,
+                                      ret_n);
 }
 
 /* --- Recognizing foreign data --- */
@@ -192,13 +196,13 @@ static const struct format_signature {
 /* Bytes to read from the start of the device, enough to include every signature in `signatures`. */
 #define SIGNATURE_SCAN_SIZE (17 * DISK_BLOCK_SIZE)
 
-static bool has_known_signature(const struct disk_device *a, char what[static DISK_ERROR_SIZE])
+static bool has_known_signature(const struct disk_device *device, char what[static DISK_ERROR_SIZE])
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[SIGNATURE_SCAN_SIZE];
 
         memset(bytes, 0, sizeof(bytes));
         for (size_t at = 0; at < SIGNATURE_SCAN_SIZE; at += DISK_BLOCK_SIZE)
-                if (disk_device_read(a, at, bytes + at, DISK_BLOCK_SIZE) != 0)
+                if (disk_device_read(device, at, bytes + at, DISK_BLOCK_SIZE) != 0)
                         break; /* The device ends here, or cannot be read further. */
         for (size_t i = 0; i < sizeof(signatures) / sizeof(signatures[0]); i++)
                 if (memcmp(bytes + signatures[i].offset, signatures[i].bytes, signatures[i].n) == 0) {
@@ -217,18 +221,18 @@ static size_t first_nonzero_offset(const uint8_t *bytes)
         return i;
 }
 
-bool disk_device_has_foreign_data(const struct disk_device *a, char what[static DISK_ERROR_SIZE])
+bool disk_device_has_foreign_data(const struct disk_device *device, char what[static DISK_ERROR_SIZE])
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[SCAN_CHUNK_SIZE];
-        uint64_t end = a->bytes - a->bytes % DISK_BLOCK_SIZE;
+        uint64_t end = device->bytes - device->bytes % DISK_BLOCK_SIZE;
 
-        if (has_known_signature(a, what))
+        if (has_known_signature(device, what))
                 return true;
         if (end > DISK_REQUIRED_SIZE(DISK_NODES_MAX))
                 end = DISK_REQUIRED_SIZE(DISK_NODES_MAX);
         for (uint64_t at = 0; at < end; at += SCAN_CHUNK_SIZE) {
                 size_t n = end - at < SCAN_CHUNK_SIZE ? (size_t)(end - at) : SCAN_CHUNK_SIZE;
-                int error = disk_device_read(a, at, bytes, n);
+                int error = disk_device_read(device, at, bytes, n);
                 if (!error && bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0)
                         continue;
                 if (!error && at == 0 && memcmp(bytes, DISK_MAGIC, sizeof(DISK_MAGIC) - 1) == 0)
@@ -246,7 +250,7 @@ bool disk_device_has_foreign_data(const struct disk_device *a, char what[static 
 
 /* --- Validating the header --- */
 
-static int validate_header(const struct disk_device *a, const struct disk_header *h, const char *cluster,
+static int validate_header(const struct disk_device *device, const struct disk_header *h, const char *cluster,
                            uint8_t node_count, char why[static DISK_ERROR_SIZE])
 {
         if (strcmp(h->cluster, cluster) != 0)
@@ -259,7 +263,7 @@ static int validate_header(const struct disk_device *a, const struct disk_header
                         why, DISK_ERROR_SIZE,
                         "was initialized for %u nodes, but the cluster needs %u; stop havend on all nodes, then run 'haven disk init'",
                         h->node_count, node_count);
-        else if (a->bytes < DISK_REQUIRED_SIZE(h->node_count))
+        else if (device->bytes < DISK_REQUIRED_SIZE(h->node_count))
                 snprintf(why, DISK_ERROR_SIZE,
                          "is smaller than when 'haven disk init' initialized it; restore its size");
         else
@@ -267,12 +271,12 @@ static int validate_header(const struct disk_device *a, const struct disk_header
         return -EINVAL;
 }
 
-int disk_device_verify_header(const struct disk_device *a, const char *cluster, uint8_t node_count,
+int disk_device_verify_header(const struct disk_device *device, const char *cluster, uint8_t node_count,
                               struct disk_header *ret_header, char why[static DISK_ERROR_SIZE])
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         char what[DISK_ERROR_SIZE];
-        int error = disk_device_read(a, 0, block, sizeof(block));
+        int error = disk_device_read(device, 0, block, sizeof(block));
 
         if (error) {
                 snprintf(why, DISK_ERROR_SIZE, "cannot be read: %s",
@@ -281,8 +285,8 @@ int disk_device_verify_header(const struct disk_device *a, const char *cluster, 
         }
         enum disk_decode_result is = disk_header_decode(block, ret_header);
         if (is == DISK_OK)
-                return validate_header(a, ret_header, cluster, node_count, why);
-        if (has_known_signature(a, what))
+                return validate_header(device, ret_header, cluster, node_count, why);
+        if (has_known_signature(device, what))
                 snprintf(why, DISK_ERROR_SIZE,
                          "contains %.160s and cannot be used as an arbiter disk; use an empty device", what);
         else if (is == DISK_FOREIGN_DATA || is == DISK_BLANK)

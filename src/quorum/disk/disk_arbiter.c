@@ -163,15 +163,16 @@ static size_t record_encode(struct disk *d, struct disk_record *r)
 
 static void encode_pending_messages(struct disk *d)
 {
-        struct disk_shared_memory *x = d->shared;
+        struct disk_shared_memory *shared = d->shared;
 
         d->wrote_message = false;
         for (uint8_t i = 0; i < d->setup.node_count; i++) {
-                x->outbox_n[i] = 0;
+                shared->outbox_n[i] = 0;
                 if (!d->message_pending[i])
                         continue;
-                x->outbox_n[i] = (uint32_t)disk_message_encode(
-                        ++d->message_seq, x->header.uuid, d->message[i], d->message_size[i], x->outbox[i]);
+                shared->outbox_n[i] =
+                        (uint32_t)disk_message_encode(++d->message_seq, shared->header.uuid, d->message[i],
+                                                      d->message_size[i], shared->outbox[i]);
                 d->message_pending[i] = false;
                 d->wrote_message = true;
         }
@@ -235,17 +236,17 @@ static void schedule_next_operation(struct disk *d)
 
 static void deliver_messages(struct disk *d)
 {
-        struct disk_shared_memory *x = d->shared;
+        struct disk_shared_memory *shared = d->shared;
         instant received = instant_now();
         const uint8_t *packet;
         uint64_t number;
         size_t n;
 
         for (uint8_t i = 0; i < d->setup.node_count && d->setup.on_packet; i++) {
-                if (i == d->setup.self || x->inbox_n[i] < DISK_BLOCK_SIZE ||
-                    x->inbox_n[i] > DISK_MESSAGE_SIZE ||
-                    disk_message_decode(x->inbox[i], x->inbox_n[i], x->header.uuid, &number, &packet, &n) !=
-                            DISK_OK ||
+                if (i == d->setup.self || shared->inbox_n[i] < DISK_BLOCK_SIZE ||
+                    shared->inbox_n[i] > DISK_MESSAGE_SIZE ||
+                    disk_message_decode(shared->inbox[i], shared->inbox_n[i], shared->header.uuid, &number,
+                                        &packet, &n) != DISK_OK ||
                     number == d->received_seq[i])
                         continue;
                 d->received_seq[i] = number;
@@ -255,15 +256,15 @@ static void deliver_messages(struct disk *d)
 
 static void decode_newest_records(struct disk *d, struct voter_result *r)
 {
-        struct disk_shared_memory *x = d->shared;
+        struct disk_shared_memory *shared = d->shared;
 
         for (uint8_t i = 0; i < d->voter.node_count; i++) {
-                const uint8_t *bytes[2] = {x->read[i], x->read[i] + DISK_RECORD_SIZE};
-                size_t n[2] = {x->read_n[i][0], x->read_n[i][1]};
+                const uint8_t *bytes[2] = {shared->read[i], shared->read[i] + DISK_RECORD_SIZE};
+                size_t n[2] = {shared->read_n[i][0], shared->read_n[i][1]};
                 bool sane = n[0] >= DISK_BLOCK_SIZE && n[0] <= DISK_RECORD_SIZE && n[1] >= DISK_BLOCK_SIZE &&
                             n[1] <= DISK_RECORD_SIZE;
                 r->found[i].status =
-                        sane ? disk_record_decode_newest(bytes, n, x->header.uuid, i, &d->setup.keys,
+                        sane ? disk_record_decode_newest(bytes, n, shared->header.uuid, i, &d->setup.keys,
                                                          &r->found[i].record, &r->found[i].index)
                              : DISK_BAD_VALUE;
         }
@@ -273,7 +274,7 @@ static void decode_newest_records(struct disk *d, struct voter_result *r)
  * retired. No node could read that record once the key is removed. */
 static bool own_record_uses_old_key(const struct disk *d)
 {
-        const struct disk_shared_memory *x = d->shared;
+        const struct disk_shared_memory *shared = d->shared;
         struct disk_keys first = {.count = 1};
         struct disk_record r;
         bool stale = false;
@@ -282,24 +283,24 @@ static bool own_record_uses_old_key(const struct disk *d)
                 return false;
         memcpy(first.key[0], d->setup.keys.key[0], sizeof(first.key[0]));
         for (unsigned i = 0; i < 2; i++)
-                stale |= disk_record_decode(x->read[d->setup.self] + i * (size_t)DISK_RECORD_SIZE,
-                                            x->read_n[d->setup.self][i], x->header.uuid, d->setup.self,
-                                            &first, &r) == DISK_AUTH_FAILED;
+                stale |= disk_record_decode(shared->read[d->setup.self] + i * (size_t)DISK_RECORD_SIZE,
+                                            shared->read_n[d->setup.self][i], shared->header.uuid,
+                                            d->setup.self, &first, &r) == DISK_AUTH_FAILED;
         sodium_memzero(&first, sizeof(first));
         return stale;
 }
 
 static const char *describe_failure(const struct disk *d, char *text, size_t size)
 {
-        const struct disk_shared_memory *x = d->shared;
+        const struct disk_shared_memory *shared = d->shared;
 
-        if (x->read_error == -ESTALE)
+        if (shared->read_error == -ESTALE)
                 snprintf(text, size, "was reinitialized ('haven disk init') while in use; restart havend");
-        else if (x->write_error || x->outbox_error)
+        else if (shared->write_error || shared->outbox_error)
                 snprintf(text, size, "cannot be written: %s",
-                         strerror(x->write_error ? -x->write_error : -x->outbox_error));
-        else if (x->read_error)
-                snprintf(text, size, "cannot be read: %s", strerror(-x->read_error));
+                         strerror(shared->write_error ? -shared->write_error : -shared->outbox_error));
+        else if (shared->read_error)
+                snprintf(text, size, "cannot be read: %s", strerror(-shared->read_error));
         else
                 text_copy(text, size, d->voter.text);
         return text;
@@ -307,11 +308,11 @@ static const char *describe_failure(const struct disk *d, char *text, size_t siz
 
 static enum disk_fault classify_fault(const struct disk *d, const struct voter_result *r)
 {
-        const struct disk_shared_memory *x = d->shared;
+        const struct disk_shared_memory *shared = d->shared;
 
-        if (x->read_error)
-                return x->read_error == -ESTALE ? DISK_FAULT_CONTENT : DISK_FAULT_ACCESS;
-        if (x->write_error || x->outbox_error)
+        if (shared->read_error)
+                return shared->read_error == -ESTALE ? DISK_FAULT_CONTENT : DISK_FAULT_ACCESS;
+        if (shared->write_error || shared->outbox_error)
                 return DISK_FAULT_WRITE;
         if (d->voter.usable)
                 return DISK_FAULT_NONE;
@@ -325,12 +326,12 @@ static enum disk_fault classify_fault(const struct disk *d, const struct voter_r
  * write (a record or a packet) also shows whether the disk is writable, so it postpones the test write. */
 static void record_write_result(struct disk *d)
 {
-        const struct disk_shared_memory *x = d->shared;
+        const struct disk_shared_memory *shared = d->shared;
 
-        if (x->write_n || d->wrote_message)
-                d->write_error = x->write_error ? x->write_error : x->outbox_error;
-        else if (x->test_write && !x->read_error)
-                d->write_error = x->test_error;
+        if (shared->write_n || d->wrote_message)
+                d->write_error = shared->write_error ? shared->write_error : shared->outbox_error;
+        else if (shared->test_write && !shared->read_error)
+                d->write_error = shared->test_error;
         else
                 return;
         d->write_test_due =
@@ -340,15 +341,15 @@ static void record_write_result(struct disk *d)
 static void complete_disk_operation(struct disk *d)
 {
         static struct voter_result r; /* Static because it is large; only one thread runs this. */
-        struct disk_shared_memory *x = d->shared;
+        struct disk_shared_memory *shared = d->shared;
         struct arbiter_reply answer;
         char text[VOTER_TEXT_SIZE + 64];
         instant asked;
 
-        r.wrote = x->write_n && x->write_error == 0;
-        r.read = x->read_error == 0;
-        r.read_began = (instant){x->read_began_us};
-        r.read_ended = (instant){x->read_ended_us};
+        r.wrote = shared->write_n && shared->write_error == 0;
+        r.read = shared->read_error == 0;
+        r.read_began = (instant){shared->read_began_us};
+        r.read_ended = (instant){shared->read_ended_us};
         if (r.read)
                 decode_newest_records(d, &r);
         r.own_record_has_old_key =

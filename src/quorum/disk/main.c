@@ -78,13 +78,15 @@ static int check_disk_uuid(struct disk *d)
 
 static int read_records_and_messages(struct disk *d)
 {
-        struct disk_shared_memory *x = d->x;
+        struct disk_shared_memory *shared = d->x;
         int error = check_disk_uuid(d);
 
         for (uint8_t i = 0; i < d->slots && !error; i++) {
-                error = disk_device_read_records(&d->area, &x->header, i, x->read[i], x->read_n[i]);
+                error = disk_device_read_records(&d->area, &shared->header, i, shared->read[i],
+                                                 shared->read_n[i]);
                 if (!error && i != d->self && i < d->node_count)
-                        error = disk_device_read_message(&d->area, i, d->self, x->inbox[i], &x->inbox_n[i]);
+                        error = disk_device_read_message(&d->area, i, d->self, shared->inbox[i],
+                                                         &shared->inbox_n[i]);
         }
         return error;
 }
@@ -92,26 +94,27 @@ static int read_records_and_messages(struct disk *d)
 static void perform_writes_and_read(struct disk *d)
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[DISK_BLOCK_SIZE];
-        struct disk_shared_memory *x = d->x;
+        struct disk_shared_memory *shared = d->x;
 
-        x->write_error = x->outbox_error = 0;
-        if (x->write_n)
-                x->write_error = disk_device_write(&d->area, disk_record_offset(d->self, x->write_index),
-                                                   x->write, x->write_n);
+        shared->write_error = shared->outbox_error = 0;
+        if (shared->write_n)
+                shared->write_error =
+                        disk_device_write(&d->area, disk_record_offset(d->self, shared->write_index),
+                                          shared->write, shared->write_n);
         for (uint8_t i = 0; i < d->node_count; i++) {
-                if (!x->outbox_n[i])
+                if (!shared->outbox_n[i])
                         continue;
-                int error = disk_device_write(&d->area, disk_message_offset(d->self, i), x->outbox[i],
-                                              x->outbox_n[i]);
-                x->outbox_error = error ? error : x->outbox_error;
+                int error = disk_device_write(&d->area, disk_message_offset(d->self, i), shared->outbox[i],
+                                              shared->outbox_n[i]);
+                shared->outbox_error = error ? error : shared->outbox_error;
         }
-        x->read_began_us = instant_now().us;
-        x->read_error = read_records_and_messages(d);
-        x->read_ended_us = instant_now().us;
+        shared->read_began_us = instant_now().us;
+        shared->read_error = read_records_and_messages(d);
+        shared->read_ended_us = instant_now().us;
         /* Do the test write only after a successful read. That read has verified the header, so the write
          * cannot damage a device that has since been put to another use. */
-        if (x->test_write && !x->read_error)
-                x->test_error = disk_device_write(&d->area, DISK_SCRATCH_OFFSET, zeros, sizeof(zeros));
+        if (shared->test_write && !shared->read_error)
+                shared->test_error = disk_device_write(&d->area, DISK_SCRATCH_OFFSET, zeros, sizeof(zeros));
 }
 
 static int serve_requests(struct disk *d)
@@ -133,9 +136,9 @@ static int serve_requests(struct disk *d)
         }
 }
 
-static int report_open_failure(struct disk_shared_memory *x, const char *why)
+static int report_open_failure(struct disk_shared_memory *shared, const char *why)
 {
-        snprintf(x->error_text, sizeof(x->error_text), "%s", why);
+        snprintf(shared->error_text, sizeof(shared->error_text), "%s", why);
         send_status(DISK_IPC_OPEN_FAILED, 0);
         return 1;
 }

@@ -68,13 +68,13 @@ struct etcd_client {
 
 static size_t on_response_data(char *bytes, size_t size, size_t count, void *user)
 {
-        struct etcd_client *a = user;
+        struct etcd_client *client = user;
         size_t n = size * count;
 
-        if (n > sizeof(a->response) - 1 - a->response_size)
+        if (n > sizeof(client->response) - 1 - client->response_size)
                 return 0; /* The response is too long to be valid; make libcurl abort. */
-        memcpy(a->response + a->response_size, bytes, n);
-        a->response_size += n;
+        memcpy(client->response + client->response_size, bytes, n);
+        client->response_size += n;
         return n;
 }
 
@@ -94,31 +94,31 @@ static int64_t get_int64_member(const json_t *object, const char *name)
 }
 
 /* Writes the current endpoint, without its password, to reply.text. Returns the length. */
-static size_t format_endpoint_without_password(struct etcd_client *a)
+static size_t format_endpoint_without_password(struct etcd_client *client)
 {
-        const char *url = a->endpoints[a->endpoint];
-        FILE *to = fmemopen(a->reply.text, sizeof(a->reply.text), "w");
+        const char *url = client->endpoints[client->endpoint];
+        FILE *to = fmemopen(client->reply.text, sizeof(client->reply.text), "w");
 
         if (!to)
                 abort();
         url_print_masked(url, strlen(url), false, to);
         fclose(to);
-        a->reply.text[sizeof(a->reply.text) - 1] = '\0';
-        return strlen(a->reply.text);
+        client->reply.text[sizeof(client->reply.text) - 1] = '\0';
+        return strlen(client->reply.text);
 }
 
-static int set_reply_error(struct etcd_client *a, const char *what)
+static int set_reply_error(struct etcd_client *client, const char *what)
 {
-        size_t n = format_endpoint_without_password(a);
+        size_t n = format_endpoint_without_password(client);
 
-        text_format(a->reply.text + n, sizeof(a->reply.text) - n, ": %s", what);
-        text_sanitize(a->reply.text);
+        text_format(client->reply.text + n, sizeof(client->reply.text) - n, ": %s", what);
+        text_sanitize(client->reply.text);
         return -EPROTO;
 }
 
 /* Reports etcd's own error message. It is in the member `error` up to etcd 3.5, in `message` from 3.6 on, and
  * is plain text if the gateway itself rejects the request. */
-static int report_etcd_error(struct etcd_client *a, const json_t *json, long status)
+static int report_etcd_error(struct etcd_client *client, const json_t *json, long status)
 {
         const char *text = json_string_value(json_object_get(json, "error"));
         char plain[120];
@@ -126,11 +126,11 @@ static int report_etcd_error(struct etcd_client *a, const json_t *json, long sta
         if (!text)
                 text = json_string_value(json_object_get(json, "message"));
         if (text)
-                return set_reply_error(a, text);
-        a->response[a->response_size] = '\0';
+                return set_reply_error(client, text);
+        client->response[client->response_size] = '\0';
         text_format(plain, sizeof(plain), "not an etcd response: HTTP %ld %s", status,
-                    json ? "" : a->response);
-        return set_reply_error(a, plain);
+                    json ? "" : client->response);
+        return set_reply_error(client, plain);
 }
 
 static void parse_key_value(struct etcd_key *k, const json_t *kv)
@@ -144,64 +144,65 @@ static void parse_key_value(struct etcd_key *k, const json_t *kv)
         snprintf(k->value64, sizeof(k->value64), "%s", value ? value : "");
 }
 
-static int parse_range_response(struct etcd_client *a, const json_t *range)
+static int parse_range_response(struct etcd_client *client, const json_t *range)
 {
         const json_t *kv;
         size_t i, n = 0;
 
-        a->key[0].revision = a->key[1].revision = 0;
+        client->key[0].revision = client->key[1].revision = 0;
         json_array_foreach(json_object_get(range, "kvs"), i, kv)
         {
-                parse_key_value(&a->key[0], kv);
-                parse_key_value(&a->key[1], kv);
+                parse_key_value(&client->key[0], kv);
+                parse_key_value(&client->key[1], kv);
         }
-        a->reply.result = ETCD_VALUE;
-        a->reply.quiet = a->key[0].revision == 0 && a->key[1].revision != 0;
-        const struct etcd_key *k = &a->key[a->reply.quiet];
-        if (k->revision < 0 || (k->revision && sodium_base642bin(a->reply.bytes, sizeof(a->reply.bytes),
-                                                                 k->value64, strlen(k->value64), NULL, &n,
-                                                                 NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
+        client->reply.result = ETCD_VALUE;
+        client->reply.quiet = client->key[0].revision == 0 && client->key[1].revision != 0;
+        const struct etcd_key *k = &client->key[client->reply.quiet];
+        if (k->revision < 0 ||
+            (k->revision &&
+             sodium_base642bin(client->reply.bytes, sizeof(client->reply.bytes), k->value64,
+                               strlen(k->value64), NULL, &n, NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
                 return set_reply_error(
-                        a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
-        a->reply.n = (uint32_t)n;
-        a->reply.revision = a->seen_revision = k->revision;
+                        client, "invalid response from etcd; check that the endpoint is an etcd v3 server");
+        client->reply.n = (uint32_t)n;
+        client->reply.revision = client->seen_revision = k->revision;
         return 0;
 }
 
-static int parse_response(struct etcd_client *a, const json_t *json)
+static int parse_response(struct etcd_client *client, const json_t *json)
 {
-        if (a->request.op == ETCD_TEST_WRITE) {
-                a->reply.result = ETCD_VALUE;
+        if (client->request.op == ETCD_TEST_WRITE) {
+                client->reply.result = ETCD_VALUE;
                 return json_object_get(json, "header")
                                ? 0
                                : set_reply_error(
-                                         a,
+                                         client,
                                          "invalid response from etcd; check that the endpoint is an etcd v3 server");
         }
-        if (!a->swapping)
-                return parse_range_response(a, json);
+        if (!client->swapping)
+                return parse_range_response(client, json);
         if (!json_is_true(json_object_get(json, "succeeded"))) {
                 const json_t *response = json_array_get(json_object_get(json, "responses"), 0);
                 const json_t *range = json_object_get(response, "response_range");
-                return range ? parse_range_response(a, range)
+                return range ? parse_range_response(client, range)
                              : set_reply_error(
-                                       a,
+                                       client,
                                        "invalid response from etcd; check that the endpoint is an etcd v3 server");
         }
-        a->reply.result = ETCD_SWAPPED;
-        a->reply.revision = get_int64_member(json_object_get(json, "header"), "revision");
-        a->reply.n = 0;
-        return a->reply.revision > 0
+        client->reply.result = ETCD_SWAPPED;
+        client->reply.revision = get_int64_member(json_object_get(json, "header"), "revision");
+        client->reply.n = 0;
+        return client->reply.revision > 0
                        ? 0
                        : set_reply_error(
-                                 a,
+                                 client,
                                  "invalid response from etcd; check that the endpoint is an etcd v3 server");
 }
 
 /* Returns an etcd range request that reads both keys under which haven's vote data can be stored. */
-static json_t *build_range_request(const struct etcd_client *a)
+static json_t *build_range_request(const struct etcd_client *client)
 {
-        return json_pack("{s:s,s:s}", "key", a->key[0].name64, "range_end", a->end64);
+        return json_pack("{s:s,s:s}", "key", client->key[0].name64, "range_end", client->end64);
 }
 
 /* Appends to `conditions` the transaction conditions that hold only if key `k` has not changed since it was
@@ -222,84 +223,84 @@ static void add_unchanged_conditions(json_t *conditions, const struct etcd_key *
 /* Returns a transaction that tests write access. Its condition requires a negative key version, which is
  * impossible, so the put is never executed and the revision does not grow. etcd still checks the permission
  * and the quota, and commits the transaction to its log. */
-static json_t *build_write_test_request(const struct etcd_client *a)
+static json_t *build_write_test_request(const struct etcd_client *client)
 {
-        return json_pack("{s:[{s:s,s:s,s:s,s:s}],s:[{s:{s:s}}]}", "compare", "key", a->key[0].name64,
+        return json_pack("{s:[{s:s,s:s,s:s,s:s}],s:[{s:{s:s}}]}", "compare", "key", client->key[0].name64,
                          "target", "VERSION", "result", "EQUAL", "version", "-1", "success", "request_put",
-                         "key", a->key[0].name64);
+                         "key", client->key[0].name64);
 }
 
-static json_t *build_request(struct etcd_client *a)
+static json_t *build_request(struct etcd_client *client)
 {
         static char value[BASE64_VALUE_SIZE];
 
-        if (a->request.op == ETCD_TEST_WRITE)
-                return build_write_test_request(a);
-        if (!a->swapping)
-                return build_range_request(a);
-        const bool quiet = a->request.op == ETCD_SWAP_QUIET;
-        const struct etcd_key *other = &a->key[!quiet];
-        encode_base64(a->request.bytes, a->request.n, value, sizeof(value));
+        if (client->request.op == ETCD_TEST_WRITE)
+                return build_write_test_request(client);
+        if (!client->swapping)
+                return build_range_request(client);
+        const bool quiet = client->request.op == ETCD_SWAP_QUIET;
+        const struct etcd_key *other = &client->key[!quiet];
+        encode_base64(client->request.bytes, client->request.n, value, sizeof(value));
         json_t *conditions = json_array();
         json_t *done =
-                json_pack("[{s:{s:s,s:s}}]", "request_put", "key", a->key[quiet].name64, "value", value);
-        add_unchanged_conditions(conditions, &a->key[0]);
-        add_unchanged_conditions(conditions, &a->key[1]);
+                json_pack("[{s:{s:s,s:s}}]", "request_put", "key", client->key[quiet].name64, "value", value);
+        add_unchanged_conditions(conditions, &client->key[0]);
+        add_unchanged_conditions(conditions, &client->key[1]);
         if (other->revision)
                 json_array_append_new(done,
                                       json_pack("{s:{s:s}}", "request_delete_range", "key", other->name64));
         return json_pack("{s:o,s:o,s:[{s:o}]}", "compare", conditions, "success", done, "failure",
-                         "request_range", build_range_request(a));
+                         "request_range", build_range_request(client));
 }
 
 /* --- Requests --- */
 
-static void set_curl_options(struct etcd_client *a, const char *url, const char *body, long timeout_ms)
+static void set_curl_options(struct etcd_client *client, const char *url, const char *body, long timeout_ms)
 {
-        CURL *c = a->curl;
+        CURL *c = client->curl;
 
         curl_easy_reset(c);
         curl_easy_setopt(c, CURLOPT_URL, url);
         curl_easy_setopt(c, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(c, CURLOPT_POSTFIELDS, body);
         curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_response_data);
-        curl_easy_setopt(c, CURLOPT_WRITEDATA, a);
+        curl_easy_setopt(c, CURLOPT_WRITEDATA, client);
         curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, timeout_ms);
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(c, CURLOPT_NOPROXY, "*");
         curl_easy_setopt(c, CURLOPT_TCP_NODELAY, 1L);
         /* This HTTP header makes an etcd member that has lost its quorum report "no leader" at once, instead
          * of letting the request time out. */
-        if (a->request.op == ETCD_PROBE)
-                curl_easy_setopt(c, CURLOPT_HTTPHEADER, a->require_leader);
-        if (a->ca.blob.data)
-                compat_curl_trust_certificates(c, &a->ca.blob);
-        if (a->cert.blob.data)
-                curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &a->cert.blob);
-        if (a->cert_key.blob.data)
-                curl_easy_setopt(c, CURLOPT_SSLKEY_BLOB, &a->cert_key.blob);
+        if (client->request.op == ETCD_PROBE)
+                curl_easy_setopt(c, CURLOPT_HTTPHEADER, client->require_leader);
+        if (client->ca.blob.data)
+                compat_curl_trust_certificates(c, &client->ca.blob);
+        if (client->cert.blob.data)
+                curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &client->cert.blob);
+        if (client->cert_key.blob.data)
+                curl_easy_setopt(c, CURLOPT_SSLKEY_BLOB, &client->cert_key.blob);
 }
 
 /* Posts `body` to `path` on the current endpoint. Returns the JSON response, or NULL with the reason in
  * `reply.text`. */
-static json_t *post_json(struct etcd_client *a, const char *path, const char *body, long timeout_ms)
+static json_t *post_json(struct etcd_client *client, const char *path, const char *body, long timeout_ms)
 {
         char url[600];
         long status = 0;
 
-        snprintf(url, sizeof(url), "%s/v3/%s", a->endpoints[a->endpoint], path);
-        set_curl_options(a, url, body, timeout_ms);
-        a->response_size = 0;
-        CURLcode code = curl_easy_perform(a->curl);
+        snprintf(url, sizeof(url), "%s/v3/%s", client->endpoints[client->endpoint], path);
+        set_curl_options(client, url, body, timeout_ms);
+        client->response_size = 0;
+        CURLcode code = curl_easy_perform(client->curl);
         if (code != CURLE_OK) {
-                set_reply_error(a, curl_easy_strerror(code));
+                set_reply_error(client, curl_easy_strerror(code));
                 return NULL;
         }
-        curl_easy_getinfo(a->curl, CURLINFO_RESPONSE_CODE, &status);
-        json_t *json = json_loadb(a->response, a->response_size, 0, NULL);
+        curl_easy_getinfo(client->curl, CURLINFO_RESPONSE_CODE, &status);
+        json_t *json = json_loadb(client->response, client->response_size, 0, NULL);
         if (status == 200 && json_is_object(json))
                 return json;
-        report_etcd_error(a, json, status);
+        report_etcd_error(client, json, status);
         json_decref(json);
         return NULL;
 }
@@ -308,65 +309,67 @@ static json_t *post_json(struct etcd_client *a, const char *path, const char *bo
  * ETCD_PROBE requests, and is not repeated for ALARM_CHECK_INTERVAL_S seconds after it has passed. haven
  * stores nothing in etcd in normal operation, so a full etcd would otherwise go unnoticed until its vote is
  * needed. */
-static int check_nospace_alarm(struct etcd_client *a, long timeout_ms)
+static int check_nospace_alarm(struct etcd_client *client, long timeout_ms)
 {
         const json_t *error;
         size_t i;
         bool full = false;
 
-        if (a->request.op != ETCD_PROBE || time(NULL) - a->alarm_checked_at < ALARM_CHECK_INTERVAL_S)
+        if (client->request.op != ETCD_PROBE ||
+            time(NULL) - client->alarm_checked_at < ALARM_CHECK_INTERVAL_S)
                 return 0;
-        json_t *json = post_json(a, "maintenance/status", "{}", timeout_ms);
+        json_t *json = post_json(client, "maintenance/status", "{}", timeout_ms);
         json_array_foreach(json_object_get(json, "errors"), i, error) full |=
                 json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
         json_decref(json);
-        a->reply.full |= full;
+        client->reply.full |= full;
         if (full)
                 return set_reply_error(
-                        a,
+                        client,
                         "etcd is full (alarm NOSPACE) and cannot vote; compact and defragment etcd, then run 'etcdctl alarm disarm'");
-        a->alarm_checked_at = time(NULL);
+        client->alarm_checked_at = time(NULL);
         return 0;
 }
 
-static int query_endpoint(struct etcd_client *a, const char *body, long timeout_ms)
+static int query_endpoint(struct etcd_client *client, const char *body, long timeout_ms)
 {
-        bool transaction = a->swapping || a->request.op == ETCD_TEST_WRITE;
-        json_t *json = post_json(a, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
+        bool transaction = client->swapping || client->request.op == ETCD_TEST_WRITE;
+        json_t *json = post_json(client, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
 
         if (!json)
                 return -EPROTO;
-        int error = parse_response(a, json);
+        int error = parse_response(client, json);
         json_decref(json);
-        return error ? error : check_nospace_alarm(a, timeout_ms);
+        return error ? error : check_nospace_alarm(client, timeout_ms);
 }
 
 /* Performs the current request, trying each endpoint at most once. Repeating a compare-and-swap on the next
  * endpoint is safe even if the first attempt was executed and only its response was lost: the second attempt
  * then finds a different revision, changes nothing and returns the current value. */
-static void perform_request(struct etcd_client *a)
+static void perform_request(struct etcd_client *client)
 {
-        a->swapping = (a->request.op == ETCD_SWAP || a->request.op == ETCD_SWAP_QUIET) &&
-                      a->request.revision == a->seen_revision;
-        json_t *json = build_request(a);
+        client->swapping = (client->request.op == ETCD_SWAP || client->request.op == ETCD_SWAP_QUIET) &&
+                           client->request.revision == client->seen_revision;
+        json_t *json = build_request(client);
         char *body = json ? json_dumps(json, JSON_COMPACT) : NULL;
         int error = body ? 0 : -ENOMEM;
 
         json_decref(json);
-        a->reply.id = a->request.id;
-        a->reply.full = false;
-        for (int i = 0; body && i < a->endpoint_count; i++) {
-                error = query_endpoint(a, body,
-                                       (long)(a->request.timeout_ms / (unsigned)a->endpoint_count) + 1);
+        client->reply.id = client->request.id;
+        client->reply.full = false;
+        for (int i = 0; body && i < client->endpoint_count; i++) {
+                error = query_endpoint(client, body,
+                                       (long)(client->request.timeout_ms / (unsigned)client->endpoint_count) +
+                                               1);
                 if (!error)
                         break;
-                a->endpoint = (a->endpoint + 1) % a->endpoint_count;
+                client->endpoint = (client->endpoint + 1) % client->endpoint_count;
         }
         free(body);
         if (error)
-                a->reply.result = ETCD_FAILED;
+                client->reply.result = ETCD_FAILED;
         else
-                format_endpoint_without_password(a);
+                format_endpoint_without_password(client);
 }
 
 /* Loads a certificate or key file. Must be called before privileges are dropped, because only root can read a
@@ -391,14 +394,14 @@ static int load_tls_file(const char *path, struct tls_file *f)
 /* Computes the base64 names of haven's two etcd keys, and the end of a key range that covers both. The second
  * key is `key` with '!' appended, so few unrelated keys can sort between the two. The range end is exclusive,
  * so it is the second key followed by a NUL byte. */
-static void init_key_names(struct etcd_client *a, const char *key)
+static void init_key_names(struct etcd_client *client, const char *key)
 {
         char name[200];
         size_t n = (size_t)snprintf(name, sizeof(name), "%s" ETCD_QUIET_KEY_SUFFIX, key);
 
-        encode_base64(key, strlen(key), a->key[0].name64, sizeof(a->key[0].name64));
-        encode_base64(name, n, a->key[1].name64, sizeof(a->key[1].name64));
-        encode_base64(name, n + 1, a->end64, sizeof(a->end64));
+        encode_base64(key, strlen(key), client->key[0].name64, sizeof(client->key[0].name64));
+        encode_base64(name, n, client->key[1].name64, sizeof(client->key[1].name64));
+        encode_base64(name, n + 1, client->end64, sizeof(client->end64));
 }
 
 int main(int argc, char **argv)

@@ -52,31 +52,31 @@ static void list_free(struct entry_list *l)
 
 /* Reads the password. The file must belong to root or to the effective user, and must not be accessible to
  * anyone else. */
-static int read_password(struct fence_cache_entry *k)
+static int read_password(struct fence_cache_entry *entry)
 {
-        const char *path = k->key.password_file;
+        const char *path = entry->key.password_file;
         auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         struct stat st;
         ssize_t n = 0;
 
         if (fd == -1 || fstat(fd, &st) == -1 ||
-            (S_ISREG(st.st_mode) && (n = read(fd, k->password, sizeof(k->password) - 1)) == -1)) {
+            (S_ISREG(st.st_mode) && (n = read(fd, entry->password, sizeof(entry->password) - 1)) == -1)) {
                 int error = errno;
-                text_format(k->text, FENCE_CACHE_TEXT_SIZE, "cannot read password file %.90s: %s", path,
+                text_format(entry->text, FENCE_CACHE_TEXT_SIZE, "cannot read password file %.90s: %s", path,
                             strerror(error));
                 return -error;
         }
         if (!S_ISREG(st.st_mode) || st.st_mode & 077 || (st.st_uid != 0 && st.st_uid != geteuid())) {
                 text_format(
-                        k->text, FENCE_CACHE_TEXT_SIZE,
+                        entry->text, FENCE_CACHE_TEXT_SIZE,
                         "password file %.80s has owner uid %u and mode %03o; run 'chown root' and 'chmod 600' on the file",
                         path, st.st_uid, st.st_mode & 07777);
                 return -EPERM;
         }
-        const char *wrong = secret_extract_first_line(k->password, (size_t)n, sizeof(k->password));
+        const char *wrong = secret_extract_first_line(entry->password, (size_t)n, sizeof(entry->password));
         if (!wrong)
                 return 0;
-        text_format(k->text, FENCE_CACHE_TEXT_SIZE, "password file %.90s %s", path, wrong);
+        text_format(entry->text, FENCE_CACHE_TEXT_SIZE, "password file %.90s %s", path, wrong);
         return -EINVAL;
 }
 
@@ -99,14 +99,14 @@ static int look_up_agent_user(struct fence_cache_entry *k)
         return error ? -error : -ENOENT;
 }
 
-static int check_agent_is_executable(struct fence_cache_entry *k)
+static int check_agent_is_executable(struct fence_cache_entry *entry)
 {
-        if (access(k->key.program, X_OK) == 0)
+        if (access(entry->key.program, X_OK) == 0)
                 return 0;
         int error = errno;
-        text_format(k->text, FENCE_CACHE_TEXT_SIZE, "cannot run %.80s: %s (Debian: apt install %s)",
-                    k->key.program, strerror(error),
-                    strcmp(k->key.program, STONITH_PROGRAM) == 0 ? "cluster-glue" : "fence-agents");
+        text_format(entry->text, FENCE_CACHE_TEXT_SIZE, "cannot run %.80s: %s (Debian: apt install %s)",
+                    entry->key.program, strerror(error),
+                    strcmp(entry->key.program, STONITH_PROGRAM) == 0 ? "cluster-glue" : "fence-agents");
         return -error;
 }
 
@@ -145,15 +145,15 @@ static void free_refresh_job(void *user)
 
 static void on_refresh_done(void *user);
 
-static int start_refresh(struct fence_cache *k)
+static int start_refresh(struct fence_cache *cache)
 {
         struct refresh_job *r = calloc(1, sizeof(*r));
         int error = -ENOMEM;
 
         if (!r)
                 return error;
-        r->cache = k;
-        error = worker_new(&(struct worker_setup){.loop = k->loop,
+        r->cache = cache;
+        error = worker_new(&(struct worker_setup){.loop = cache->loop,
                                                   .policy = SCHED_OTHER,
                                                   .work = load_credentials_in_worker,
                                                   .on_done = on_refresh_done,
@@ -163,62 +163,62 @@ static int start_refresh(struct fence_cache *k)
                 free(r);
                 return error;
         }
-        r->list = k->pending;
-        k->pending = NULL;
-        k->refresh = r;
+        r->list = cache->pending;
+        cache->pending = NULL;
+        cache->refresh = r;
         worker_request_run(r->worker);
         return 0;
 }
 
 /* Replaces the cached entries with `l`, but keeps the previous value of an entry that had a temporary
  * error. */
-static void replace_entries(struct fence_cache *k, struct entry_list *l)
+static void replace_entries(struct fence_cache *cache, struct entry_list *l)
 {
         for (size_t i = 0; i < l->count; i++) {
-                const struct fence_cache_entry *before = fence_cache_find(k, &l->entry[i].key);
+                const struct fence_cache_entry *before = fence_cache_find(cache, &l->entry[i].key);
                 if (before && !before->error && !is_definitive_result(l->entry[i].error))
                         l->entry[i] = *before;
         }
-        list_free(k->current);
-        k->current = l;
+        list_free(cache->current);
+        cache->current = l;
 }
 
 static void on_refresh_done(void *user)
 {
         struct refresh_job *r = user;
-        struct fence_cache *k = r->cache;
+        struct fence_cache *cache = r->cache;
 
-        replace_entries(k, r->list);
+        replace_entries(cache, r->list);
         r->list = NULL;
-        k->refresh = NULL;
+        cache->refresh = NULL;
         worker_abandon(r->worker, free_refresh_job);
-        if (!k->pending || start_refresh(k) != 0)
-                k->on_updated(k->user);
+        if (!cache->pending || start_refresh(cache) != 0)
+                cache->on_updated(cache->user);
 }
 
 int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known)
 {
-        struct fence_cache *k = calloc(1, sizeof(*k));
+        struct fence_cache *cache = calloc(1, sizeof(*cache));
 
-        if (!k)
+        if (!cache)
                 return -ENOMEM;
-        *k = (struct fence_cache){.loop = loop, .on_updated = on_news, .user = user};
-        *ret_known = k;
+        *cache = (struct fence_cache){.loop = loop, .on_updated = on_news, .user = user};
+        *ret_known = cache;
         return 0;
 }
 
-void fence_cache_free(struct fence_cache *k)
+void fence_cache_free(struct fence_cache *cache)
 {
-        if (!k)
+        if (!cache)
                 return;
-        if (k->refresh)
-                worker_abandon(k->refresh->worker, free_refresh_job);
-        list_free(k->current);
-        list_free(k->pending);
-        free(k);
+        if (cache->refresh)
+                worker_abandon(cache->refresh->worker, free_refresh_job);
+        list_free(cache->current);
+        list_free(cache->pending);
+        free(cache);
 }
 
-void fence_cache_refresh(struct fence_cache *k, const struct fence_cache_key *needs, size_t count)
+void fence_cache_refresh(struct fence_cache *cache, const struct fence_cache_key *needs, size_t count)
 {
         struct entry_list *l = calloc(1, sizeof(*l) + count * sizeof(l->entry[0]));
 
@@ -227,17 +227,17 @@ void fence_cache_refresh(struct fence_cache *k, const struct fence_cache_key *ne
         l->count = count;
         for (size_t i = 0; i < count; i++)
                 l->entry[i].key = needs[i];
-        list_free(k->pending);
-        k->pending = l;
-        if (!k->refresh)
-                start_refresh(k);
+        list_free(cache->pending);
+        cache->pending = l;
+        if (!cache->refresh)
+                start_refresh(cache);
 }
 
-const struct fence_cache_entry *fence_cache_find(const struct fence_cache *k,
+const struct fence_cache_entry *fence_cache_find(const struct fence_cache *cache,
                                                  const struct fence_cache_key *needs)
 {
-        for (size_t i = 0; k->current && i < k->current->count; i++)
-                if (memcmp(&k->current->entry[i].key, needs, sizeof(*needs)) == 0)
-                        return &k->current->entry[i];
+        for (size_t i = 0; cache->current && i < cache->current->count; i++)
+                if (memcmp(&cache->current->entry[i].key, needs, sizeof(*needs)) == 0)
+                        return &cache->current->entry[i];
         return NULL;
 }

@@ -32,12 +32,12 @@ struct fence_cache;
 /* Creates an empty cache. `on_news` is called when the latest request of fence_cache_refresh() has been
  * completed, successfully or not. Returns 0 or -ENOMEM. */
 int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known);
-void fence_cache_free(struct fence_cache *k);
+void fence_cache_free(struct fence_cache *cache);
 /* Starts a worker thread that reads the password, user and program for each of the `count` entries in
  * `needs`. When it has finished, the results replace the whole cache. If no memory or thread is available,
  * the cache stays unchanged. */
-void fence_cache_refresh(struct fence_cache *k, const struct fence_cache_key *needs, size_t count);
+void fence_cache_refresh(struct fence_cache *cache, const struct fence_cache_key *needs, size_t count);
 /* Returns the cached entry, or NULL if it has not been read yet. The entry is valid until the next read
  * completes. */
-const struct fence_cache_entry *fence_cache_find(const struct fence_cache *k,
+const struct fence_cache_entry *fence_cache_find(const struct fence_cache *cache,
                                                  const struct fence_cache_key *needs);

@@ -81,126 +81,130 @@ static span random_jitter(void)
         return span_ms(instant_now().us % JITTER_MS);
 }
 
-static void release_agent(struct device_probe *q)
+static void release_agent(struct device_probe *probe)
 {
-        if (q->agent)
-                fence_agent_wipe(q->agent);
-        free(q->agent);
-        q->agent = NULL;
-        q->call = NULL;
+        if (probe->agent)
+                fence_agent_wipe(probe->agent);
+        free(probe->agent);
+        probe->agent = NULL;
+        probe->call = NULL;
 }
 
 /* Cancels the running query. The previous result stays, and the check becomes due again. */
-static void cancel_query(struct device_probe *q)
+static void cancel_query(struct device_probe *probe)
 {
-        if (q->call)
-                fence_agent_cancel(q->call);
-        release_agent(q);
-        q->changes += q->check.running;
-        q->check.running = false;
+        if (probe->call)
+                fence_agent_cancel(probe->call);
+        release_agent(probe);
+        probe->changes += probe->check.running;
+        probe->check.running = false;
 }
 
 /* Returns whether a failed query might have been a refused login. Agents have no exit status for that case.
  * Every failure of a device with a password is therefore suspected, unless the agent's message `text` names a
  * network error. */
-static bool may_be_refused_login(const struct device_probe *q, const char *text)
+static bool may_be_refused_login(const struct device_probe *probe, const char *text)
 {
         static const char *const network[] = {"timed out", "connection refused", "unreachable", "no route"};
 
         for (size_t i = 0; i < ARRAY_SIZE(network); i++)
                 if (strcasestr(text, network[i]))
                         return false;
-        return q->has_password;
+        return probe->has_password;
 }
 
 static void start_device_cooldown(const struct device_probe *done, instant now)
 {
-        for (struct device_probe *q = done->prober->first; q; q = q->next)
-                if (strcmp(q->device, done->device) == 0)
-                        q->not_before = instant_max(q->not_before, instant_add(now, done->cooldown));
+        for (struct device_probe *probe = done->prober->first; probe; probe = probe->next)
+                if (strcmp(probe->device, done->device) == 0)
+                        probe->not_before = instant_max(probe->not_before, instant_add(now, done->cooldown));
 }
 
-static void record_failure(struct device_probe *q, enum fence_agent_result result, const char *text,
+static void record_failure(struct device_probe *probe, enum fence_agent_result result, const char *text,
                            instant now)
 {
         if (result == AGENT_NODE_IS_OFF)
                 readiness_record_failure(
-                        &q->check, now, &problem_fence_outlet_off,
+                        &probe->check, now, &problem_fence_outlet_off,
                         "the device reports that the node is off, although the node is online (%s)", text);
         else if (result == AGENT_NOT_LISTED)
-                readiness_record_failure(&q->check, now, &problem_fence_node_not_listed, "%s", text);
+                readiness_record_failure(&probe->check, now, &problem_fence_node_not_listed, "%s", text);
         else
-                readiness_record_failure(&q->check, now,
-                                         q->agent->self_confirming ? &problem_fence_pill_failed
-                                                                   : &problem_fence_device_failed,
+                readiness_record_failure(&probe->check, now,
+                                         probe->agent->self_confirming ? &problem_fence_pill_failed
+                                                                       : &problem_fence_device_failed,
                                          "%s", text);
 }
 
 static void on_agent_result(void *user, enum fence_agent_result result, const char *text);
 
-static int call_agent(struct device_probe *q, enum fence_agent_action action)
+static int call_agent(struct device_probe *probe, enum fence_agent_action action)
 {
-        q->action = action;
-        return fence_agent_start(q->prober->loop, q->agent, action, on_agent_result, q, &q->call);
+        probe->action = action;
+        return fence_agent_start(probe->prober->loop, probe->agent, action, on_agent_result, probe,
+                                 &probe->call);
 }
 
 static void on_agent_result(void *user, enum fence_agent_result result, const char *text)
 {
-        struct device_probe *q = user;
+        struct device_probe *probe = user;
         instant now = instant_now();
-        span took = span_between(q->check.started, now);
+        span took = span_between(probe->check.started, now);
 
-        if (result == AGENT_NODE_IS_OFF && q->agent->unfences)
+        if (result == AGENT_NODE_IS_OFF && probe->agent->unfences)
                 /* For storage fencing, "off" means only that the node has no access; the device itself works.
                  * That node reports its missing access itself. */
                 result = AGENT_DONE;
-        if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
-                                     (q->action == AGENT_STATUS && q->agent->disks[0]))) {
-                int error = call_agent(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_VERIFY_RESERVATION);
+        if (result == AGENT_DONE && ((probe->action == AGENT_LIST && probe->tests_device) ||
+                                     (probe->action == AGENT_STATUS && probe->agent->disks[0]))) {
+                int error = call_agent(probe,
+                                       probe->action == AGENT_LIST ? AGENT_STATUS : AGENT_VERIFY_RESERVATION);
                 if (!error)
                         return;
                 result = AGENT_FAILED;
                 text = strerror(-error);
         }
         if (result == AGENT_DONE)
-                readiness_record_success(&q->check, now);
+                readiness_record_success(&probe->check, now);
         else
-                record_failure(q, result, text, now);
-        q->refusals = result == AGENT_FAILED && may_be_refused_login(q, text) ? q->refusals + 1 : 0;
-        q->check.retry_interval =
-                q->refusals >= LOGIN_FAILURES_MAX
+                record_failure(probe, result, text, now);
+        probe->refusals =
+                result == AGENT_FAILED && may_be_refused_login(probe, text) ? probe->refusals + 1 : 0;
+        probe->check.retry_interval =
+                probe->refusals >= LOGIN_FAILURES_MAX
                         ? LOGIN_RETRY_INTERVAL
                         : span_max(FAILURE_CONFIRM_DELAY,
-                                   span_sub(span_max(RETRY_INTERVAL, q->check.interval), took));
-        q->not_before = instant_add(
-                now, span_add(q->check.failures == 1 ? FAILURE_CONFIRM_DELAY : SPAN_ZERO, random_jitter()));
-        start_device_cooldown(q, now);
-        release_agent(q);
+                                   span_sub(span_max(RETRY_INTERVAL, probe->check.interval), took));
+        probe->not_before =
+                instant_add(now, span_add(probe->check.failures == 1 ? FAILURE_CONFIRM_DELAY : SPAN_ZERO,
+                                          random_jitter()));
+        start_device_cooldown(probe, now);
+        release_agent(probe);
 }
 
 /* Starts a query of the device. A device with `confirm = no` is not asked for its status, because its agent
  * may be a local script that ignores the action and always switches the power off. Such a device is only
  * asked for its list of nodes, if it has one. Otherwise the check passes without a call. A poison pill device
  * is an exception, and is queried regardless of `confirm`. */
-static void start_query(struct device_probe *q, const struct fence_agent *a, instant now)
+static void start_query(struct device_probe *probe, const struct fence_agent *a, instant now)
 {
         int error = -ENOMEM;
 
-        if (!q->tests_device && !a->self_confirming && !a->must_list_node) {
-                readiness_record_success(&q->check, now);
+        if (!probe->tests_device && !a->self_confirming && !a->must_list_node) {
+                readiness_record_success(&probe->check, now);
                 return;
         }
-        q->agent = malloc(sizeof(*q->agent));
-        if (q->agent) {
-                *q->agent = *a;
-                q->agent->readiness_check = true;
-                error = call_agent(q, a->must_list_node ? AGENT_LIST : AGENT_STATUS);
+        probe->agent = malloc(sizeof(*probe->agent));
+        if (probe->agent) {
+                *probe->agent = *a;
+                probe->agent->readiness_check = true;
+                error = call_agent(probe, a->must_list_node ? AGENT_LIST : AGENT_STATUS);
         }
         if (error) {
-                release_agent(q);
-                q->remedy =
+                release_agent(probe);
+                probe->remedy =
                         "check that the agent can be executed, and that the node has not run out of memory, processes or file descriptors";
-                readiness_record_failure(&q->check, now, &problem_fence_agent_unusable,
+                readiness_record_failure(&probe->check, now, &problem_fence_agent_unusable,
                                          "cannot start the agent: %s", strerror(-error));
         }
 }
@@ -209,8 +213,8 @@ static void start_query(struct device_probe *q, const struct fence_agent *a, ins
 
 static bool device_is_busy(const struct fence_prober *p, const char *device)
 {
-        for (const struct device_probe *q = p->first; q; q = q->next)
-                if (q->call && strcmp(q->device, device) == 0)
+        for (const struct device_probe *probe = p->first; probe; probe = probe->next)
+                if (probe->call && strcmp(probe->device, device) == 0)
                         return true;
         return false;
 }
@@ -223,30 +227,30 @@ static bool has_password(const struct config_fence *f)
         return f->password_file[0] != '\0';
 }
 
-static void configure_probe(struct device_probe *q, const struct config *c, const struct config_fence *f)
+static void configure_probe(struct device_probe *probe, const struct config *c, const struct config_fence *f)
 {
         int64_t peer_count = (int64_t)c->node_count - 1;
 
-        q->wanted = true;
-        q->level = f->level;
-        q->tests_device = f->confirm;
-        q->may_omit = f->list_nodes;
-        q->has_password = has_password(f);
-        q->check.interval = span_max(
+        probe->wanted = true;
+        probe->level = f->level;
+        probe->tests_device = f->confirm;
+        probe->may_omit = f->list_nodes;
+        probe->has_password = has_password(f);
+        probe->check.interval = span_max(
                 PROBE_INTERVAL, span_multiply(DEVICE_QUERY_SPACING, peer_count * (int64_t)f->node_count));
-        q->cooldown = span_multiply(DEVICE_QUERY_SPACING, peer_count / 2);
+        probe->cooldown = span_multiply(DEVICE_QUERY_SPACING, peer_count / 2);
 }
 
 /* Makes the check due immediately if the password or user has changed, or the agent has been installed. */
-static void detect_credential_change(struct device_probe *q, const struct fence_cache_entry *known)
+static void detect_credential_change(struct device_probe *probe, const struct fence_cache_entry *known)
 {
         uint32_t inputs = known ? text_hash(known->password) ^ known->uid ^ (uint32_t)known->error : 0;
 
-        if (inputs == q->credentials_hash)
+        if (inputs == probe->credentials_hash)
                 return;
-        q->changes += q->credentials_hash != 0;
-        q->credentials_hash = inputs;
-        q->refusals = 0;
+        probe->changes += probe->credentials_hash != 0;
+        probe->credentials_hash = inputs;
+        probe->refusals = 0;
 }
 
 /* Returns the remedy for an error of fence_agent_prepare() or fence_agent_add_credentials(). */
@@ -262,7 +266,7 @@ static const char *remedy_for_agent_setup_error(int error)
         }
 }
 
-static void start_probe_if_due(struct device_probe *q, const struct fence_prober_input *view,
+static void start_probe_if_due(struct device_probe *probe, const struct fence_prober_input *view,
                                const struct config_fence *f, int node, const struct fencer_pill_params *pill,
                                struct problem_sink to)
 {
@@ -271,24 +275,24 @@ static void start_probe_if_due(struct device_probe *q, const struct fence_prober
         char text[FENCE_AGENT_TEXT_SIZE];
 
         fence_agent_cache_key(f, pill, &needs);
-        const struct fence_cache_entry *known = fence_cache_find(q->prober->cache, &needs);
-        detect_credential_change(q, known);
-        to.recheck_generation += q->changes;
-        if (instant_reached(to.now, q->not_before) && !device_is_busy(q->prober, q->device))
-                readiness_begin_if_due(&q->check, &to);
+        const struct fence_cache_entry *known = fence_cache_find(probe->prober->cache, &needs);
+        detect_credential_change(probe, known);
+        to.recheck_generation += probe->changes;
+        if (instant_reached(to.now, probe->not_before) && !device_is_busy(probe->prober, probe->device))
+                readiness_begin_if_due(&probe->check, &to);
         /* Start the agent only if the check is due (`running`), its password and user have been looked up,
          * and the device is free. Otherwise the check stays marked as running, and a later call starts it. */
-        if (!q->check.running || !known || device_is_busy(q->prober, q->device))
+        if (!probe->check.running || !known || device_is_busy(probe->prober, probe->device))
                 return;
         int error = fence_agent_prepare(view->config, f, node, pill, &a, text);
         if (error == 0)
                 error = fence_agent_add_credentials(&a, known, text);
         if (error == 0) {
-                start_query(q, &a, to.now);
+                start_query(probe, &a, to.now);
         } else {
-                q->check.retry_interval = RETRY_INTERVAL;
-                q->remedy = remedy_for_agent_setup_error(error);
-                readiness_record_failure(&q->check, to.now, &problem_fence_agent_unusable, "%s", text);
+                probe->check.retry_interval = RETRY_INTERVAL;
+                probe->remedy = remedy_for_agent_setup_error(error);
+                readiness_record_failure(&probe->check, to.now, &problem_fence_agent_unusable, "%s", text);
         }
         fence_agent_wipe(&a);
 }
@@ -314,14 +318,14 @@ static struct device_probe *find_or_add_probe(struct fence_prober *p, const char
 static void remove_unused_probes(struct fence_prober *p)
 {
         for (struct device_probe **at = &p->first; *at;) {
-                struct device_probe *q = *at;
-                if (q->wanted) {
-                        at = &q->next;
+                struct device_probe *probe = *at;
+                if (probe->wanted) {
+                        at = &probe->next;
                         continue;
                 }
-                *at = q->next;
-                cancel_query(q);
-                free(q);
+                *at = probe->next;
+                cancel_query(probe);
+                free(probe);
         }
 }
 
@@ -343,24 +347,25 @@ static bool must_pause_device_queries(struct fence_prober *p, const struct fence
 
 static bool is_fence_level_working(const struct fence_prober *p, const struct device_probe *member)
 {
-        for (const struct device_probe *q = p->first; q; q = q->next)
-                if (q->level == member->level && strcmp(q->node, member->node) == 0 &&
-                    (q->check.failures > 0 || !q->check.has_result))
+        for (const struct device_probe *probe = p->first; probe; probe = probe->next)
+                if (probe->level == member->level && strcmp(probe->node, member->node) == 0 &&
+                    (probe->check.failures > 0 || !probe->check.has_result))
                         return false;
         return true;
 }
 
 static bool has_working_fence_level(const struct fence_prober *p, const char *node)
 {
-        for (const struct device_probe *q = p->first; q; q = q->next)
-                if (strcmp(q->node, node) == 0 && is_fence_level_working(p, q))
+        for (const struct device_probe *probe = p->first; probe; probe = probe->next)
+                if (strcmp(probe->node, node) == 0 && is_fence_level_working(p, probe))
                         return true;
         return false;
 }
 
-static bool is_node_unlisted(const struct device_probe *q)
+static bool is_node_unlisted(const struct device_probe *probe)
 {
-        return q->may_omit && q->check.failures > 0 && q->check.type == &problem_fence_node_not_listed;
+        return probe->may_omit && probe->check.failures > 0 &&
+               probe->check.type == &problem_fence_node_not_listed;
 }
 
 /* Returns true if there is at least one fencing level in which no device is known to omit the node from its
@@ -369,31 +374,31 @@ static bool any_fence_level_may_cover_node(const struct fence_prober *p, const c
 {
         unsigned levels = 0, omitting = 0;
 
-        for (const struct device_probe *q = p->first; q; q = q->next) {
-                if (strcmp(q->node, node) != 0)
+        for (const struct device_probe *probe = p->first; probe; probe = probe->next) {
+                if (strcmp(probe->node, node) != 0)
                         continue;
-                levels |= 1U << q->level;
-                omitting |= is_node_unlisted(q) ? 1U << q->level : 0;
+                levels |= 1U << probe->level;
+                omitting |= is_node_unlisted(probe) ? 1U << probe->level : 0;
         }
         return levels != omitting;
 }
 
-static void report_probe_problem(const struct device_probe *q, const struct problem_sink *own)
+static void report_probe_problem(const struct device_probe *probe, const struct problem_sink *own)
 {
         struct problem_sink to = *own;
-        struct readiness_check check = q->check;
+        struct readiness_check check = probe->check;
         char object[PROBLEM_OBJECT_SIZE];
 
-        if (is_node_unlisted(q) && any_fence_level_may_cover_node(q->prober, q->node))
+        if (is_node_unlisted(probe) && any_fence_level_may_cover_node(probe->prober, probe->node))
                 return;
-        text_format(object, sizeof(object), "fence %s", q->device);
+        text_format(object, sizeof(object), "fence %s", probe->device);
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
-                    q->node, q->check.cause);
+                    probe->node, probe->check.cause);
         to.object = object;
         /* Attribute the problem of a failed query to the node that could not be fenced. A query that merely
          * hangs stays attributed to this node. */
         if (check.failures > 0)
-                to.node = q->node;
+                to.node = probe->node;
         struct problem *problem = readiness_report(&check, &to);
         if (!problem)
                 return;
@@ -401,11 +406,11 @@ static void report_probe_problem(const struct device_probe *q, const struct prob
          * is reported as off while the node is online, because the outlet may belong to another machine.
          * Fencing would then succeed at that level without stopping the node, and would never reach the
          * working level. */
-        if (check.type != &problem_fence_outlet_off && has_working_fence_level(q->prober, q->node))
+        if (check.type != &problem_fence_outlet_off && has_working_fence_level(probe->prober, probe->node))
                 problem->severity = SEVERITY_WARNING;
         if (check.type == &problem_fence_agent_unusable)
-                problem_set_remedy(problem, "on %s, %s", own->node, q->remedy);
-        else if (q->refusals >= LOGIN_FAILURES_MAX)
+                problem_set_remedy(problem, "on %s, %s", own->node, probe->remedy);
+        else if (probe->refusals >= LOGIN_FAILURES_MAX)
                 problem_set_remedy(
                         problem,
                         "correct the password or options of the device, then run 'haven reload' on %s; until then, haven checks the device only every 15 minutes, so that failed logins do not lock the account",
@@ -457,33 +462,34 @@ void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *v
         report_config_problems(p, c, *to);
         if (paused)
                 fence_prober_cancel_queries(p);
-        for (struct device_probe *q = p->first; q; q = q->next)
-                q->wanted = false;
+        for (struct device_probe *probe = p->first; probe; probe = probe->next)
+                probe->wanted = false;
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 for (size_t i = 0; i < f->node_count; i++) {
                         int node = f->node[i];
-                        struct device_probe *q = view->targets & 1ULL << node
-                                                         ? find_or_add_probe(p, f->name, c->node[node].name)
-                                                         : NULL;
-                        if (q)
-                                configure_probe(q, c, f);
-                        if (q && !paused)
-                                start_probe_if_due(q, view, f, node, pill, *to);
+                        struct device_probe *probe =
+                                view->targets & 1ULL << node
+                                        ? find_or_add_probe(p, f->name, c->node[node].name)
+                                        : NULL;
+                        if (probe)
+                                configure_probe(probe, c, f);
+                        if (probe && !paused)
+                                start_probe_if_due(probe, view, f, node, pill, *to);
                 }
         remove_unused_probes(p);
-        for (struct device_probe *q = p->first; q; q = q->next)
-                if (paused && q->check.failures == 0)
+        for (struct device_probe *probe = p->first; probe; probe = probe->next)
+                if (paused && probe->check.failures == 0)
                         /* Forget a successful result while queries are paused, because it would be stale when
                          * the pause ends. */
-                        readiness_reset(&q->check);
+                        readiness_reset(&probe->check);
                 else
-                        report_probe_problem(q, to);
+                        report_probe_problem(probe, to);
 }
 
 void fence_prober_cancel_queries(struct fence_prober *p)
 {
-        for (struct device_probe *q = p->first; q; q = q->next)
-                cancel_query(q);
+        for (struct device_probe *probe = p->first; probe; probe = probe->next)
+                cancel_query(probe);
 }
 
 struct fence_prober *fence_prober_new(uv_loop_t *loop, const struct fence_cache *known)
@@ -499,8 +505,8 @@ void fence_prober_free(struct fence_prober *p)
 {
         if (!p)
                 return;
-        for (struct device_probe *q = p->first; q; q = q->next)
-                q->wanted = false;
+        for (struct device_probe *probe = p->first; probe; probe = probe->next)
+                probe->wanted = false;
         remove_unused_probes(p);
         free(p);
 }

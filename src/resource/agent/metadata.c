@@ -77,41 +77,42 @@ static json_t *append_object(json_t *root, const char *list)
         return object;
 }
 
-static void parse_parameter_element(struct metadata_parser *r, const XML_Char **a)
+static void parse_parameter_element(struct metadata_parser *parser, const XML_Char **a)
 {
-        r->parameter = append_object(r->root, "parameters");
-        set_string_member(r->parameter, "name", find_attribute(a, "name"));
-        json_object_set_new(r->parameter, "required", json_boolean(is_true(find_attribute(a, "required"))));
+        parser->parameter = append_object(parser->root, "parameters");
+        set_string_member(parser->parameter, "name", find_attribute(a, "name"));
+        json_object_set_new(parser->parameter, "required",
+                            json_boolean(is_true(find_attribute(a, "required"))));
         if (is_true(find_attribute(a, "unique")))
-                json_object_set_new(r->parameter, "unique", json_true());
+                json_object_set_new(parser->parameter, "unique", json_true());
         if (is_true(find_attribute(a, "reloadable")))
-                json_object_set_new(r->parameter, "reloadable", json_true());
+                json_object_set_new(parser->parameter, "reloadable", json_true());
 }
 
-static void parse_content_element(struct metadata_parser *r, const XML_Char **a)
+static void parse_content_element(struct metadata_parser *parser, const XML_Char **a)
 {
-        set_string_member(r->parameter, "type", find_attribute(a, "type"));
-        set_string_member(r->parameter, "default", find_attribute(a, "default"));
+        set_string_member(parser->parameter, "type", find_attribute(a, "type"));
+        set_string_member(parser->parameter, "default", find_attribute(a, "default"));
 }
 
-static void parse_option_element(struct metadata_parser *r, const XML_Char **a)
+static void parse_option_element(struct metadata_parser *parser, const XML_Char **a)
 {
-        json_t *choices = json_object_get(r->parameter, "choices");
+        json_t *choices = json_object_get(parser->parameter, "choices");
 
         if (!choices) {
                 choices = json_array();
-                json_object_set_new(r->parameter, "choices", choices);
+                json_object_set_new(parser->parameter, "choices", choices);
         }
         if (find_attribute(a, "value"))
                 json_array_append_new(choices, json_string(find_attribute(a, "value")));
 }
 
-static void parse_action_element(struct metadata_parser *r, const XML_Char **a)
+static void parse_action_element(struct metadata_parser *parser, const XML_Char **a)
 {
-        json_t *action = append_object(r->root, "actions");
+        json_t *action = append_object(parser->root, "actions");
         const char *depth = find_attribute(a, "depth");
 
-        r->in_action = true;
+        parser->in_action = true;
         set_string_member(action, "name", find_attribute(a, "name"));
         set_string_member(action, "role", find_attribute(a, "role"));
         set_duration_member(action, "timeout", find_attribute(a, "timeout"));
@@ -122,21 +123,21 @@ static void parse_action_element(struct metadata_parser *r, const XML_Char **a)
 
 static void XMLCALL on_element_start(void *user, const XML_Char *name, const XML_Char **a)
 {
-        struct metadata_parser *r = user;
+        struct metadata_parser *parser = user;
 
         if (strcmp(name, "resource-agent") == 0)
-                r->is_agent = true;
+                parser->is_agent = true;
         else if (strcmp(name, "parameter") == 0)
-                parse_parameter_element(r, a);
-        else if (strcmp(name, "content") == 0 && r->parameter)
-                parse_content_element(r, a);
-        else if (strcmp(name, "option") == 0 && r->parameter)
-                parse_option_element(r, a);
+                parse_parameter_element(parser, a);
+        else if (strcmp(name, "content") == 0 && parser->parameter)
+                parse_content_element(parser, a);
+        else if (strcmp(name, "option") == 0 && parser->parameter)
+                parse_option_element(parser, a);
         else if (strcmp(name, "action") == 0)
-                parse_action_element(r, a);
-        else if (!r->text && (strcmp(name, "shortdesc") == 0 || strcmp(name, "longdesc") == 0))
-                r->text = calloc(1, TEXT_MAX + 1);
-        r->used = 0;
+                parse_action_element(parser, a);
+        else if (!parser->text && (strcmp(name, "shortdesc") == 0 || strcmp(name, "longdesc") == 0))
+                parser->text = calloc(1, TEXT_MAX + 1);
+        parser->used = 0;
 }
 
 static void trim_whitespace(char *text)
@@ -151,59 +152,59 @@ static void trim_whitespace(char *text)
 
 static void XMLCALL on_element_end(void *user, const XML_Char *name)
 {
-        struct metadata_parser *r = user;
+        struct metadata_parser *parser = user;
         const char *member = strcmp(name, "shortdesc") == 0  ? "title"
                              : strcmp(name, "longdesc") == 0 ? "text"
                                                              : NULL;
 
         if (strcmp(name, "parameter") == 0)
-                r->parameter = NULL;
+                parser->parameter = NULL;
         if (strcmp(name, "action") == 0)
-                r->in_action = false;
-        if (!member || !r->text)
+                parser->in_action = false;
+        if (!member || !parser->text)
                 return;
-        trim_whitespace(r->text);
-        json_t *of = r->parameter ? r->parameter : r->root;
+        trim_whitespace(parser->text);
+        json_t *of = parser->parameter ? parser->parameter : parser->root;
         /* If a description is given in several languages, keep the first, which is English. */
-        if (!r->in_action && r->text[0] && !json_object_get(of, member))
-                set_string_member(of, member, r->text);
-        free(r->text);
-        r->text = NULL;
+        if (!parser->in_action && parser->text[0] && !json_object_get(of, member))
+                set_string_member(of, member, parser->text);
+        free(parser->text);
+        parser->text = NULL;
 }
 
 static void XMLCALL on_text(void *user, const XML_Char *text, int length)
 {
-        struct metadata_parser *r = user;
+        struct metadata_parser *parser = user;
 
-        if (!r->text || r->used + (size_t)length > TEXT_MAX)
+        if (!parser->text || parser->used + (size_t)length > TEXT_MAX)
                 return;
-        memcpy(r->text + r->used, text, (size_t)length);
-        r->used += (size_t)length;
+        memcpy(parser->text + parser->used, text, (size_t)length);
+        parser->used += (size_t)length;
 }
 
 json_t *agent_parse_metadata(const char *xml, size_t size, char *why, size_t why_size)
 {
-        struct metadata_parser r = {.parser = XML_ParserCreate(NULL)};
+        struct metadata_parser parser = {.parser = XML_ParserCreate(NULL)};
 
-        if (!r.parser)
+        if (!parser.parser)
                 abort();
-        r.root = json_pack("{s:[], s:[]}", "parameters", "actions");
-        XML_SetUserData(r.parser, &r);
-        XML_SetElementHandler(r.parser, on_element_start, on_element_end);
-        XML_SetCharacterDataHandler(r.parser, on_text);
-        bool good = XML_Parse(r.parser, xml, (int)size, 1) == XML_STATUS_OK;
+        parser.root = json_pack("{s:[], s:[]}", "parameters", "actions");
+        XML_SetUserData(parser.parser, &parser);
+        XML_SetElementHandler(parser.parser, on_element_start, on_element_end);
+        XML_SetCharacterDataHandler(parser.parser, on_text);
+        bool good = XML_Parse(parser.parser, xml, (int)size, 1) == XML_STATUS_OK;
         if (!good)
                 snprintf(why, why_size, "invalid XML in line %lu of the agent's metadata: %s",
-                         (unsigned long)EXPAT_LINE_NUMBER(r.parser),
-                         XML_ErrorString(XML_GetErrorCode(r.parser)));
-        else if (!r.is_agent)
+                         (unsigned long)EXPAT_LINE_NUMBER(parser.parser),
+                         XML_ErrorString(XML_GetErrorCode(parser.parser)));
+        else if (!parser.is_agent)
                 snprintf(
                         why, why_size,
                         "the output of the agent's meta-data action is not resource agent metadata; check that the program is an OCF resource agent");
-        XML_ParserFree(r.parser);
-        free(r.text);
-        if (good && r.is_agent)
-                return r.root;
-        json_decref(r.root);
+        XML_ParserFree(parser.parser);
+        free(parser.text);
+        if (good && parser.is_agent)
+                return parser.root;
+        json_decref(parser.root);
         return NULL;
 }

@@ -92,10 +92,10 @@ struct maintenance_scanner {
 
 static void read_maintenance_dirs(void *user)
 {
-        struct maintenance_scanner *c = user;
+        struct maintenance_scanner *scanner = user;
 
-        for (size_t i = 0; i < c->pending.count; i++)
-                read_maintenance_dir(&c->pending.entry[i]);
+        for (size_t i = 0; i < scanner->pending.count; i++)
+                read_maintenance_dir(&scanner->pending.entry[i]);
 }
 
 static struct maintenance_dir *find_directory(const struct maintenance_dir_list *all, const char *directory)
@@ -116,11 +116,11 @@ static void free_directory_list(struct maintenance_dir_list *all)
 
 static void free_scanner(void *user)
 {
-        struct maintenance_scanner *c = user;
+        struct maintenance_scanner *scanner = user;
 
-        free_directory_list(&c->current);
-        free_directory_list(&c->pending);
-        free(c);
+        free_directory_list(&scanner->current);
+        free_directory_list(&scanner->pending);
+        free(scanner);
 }
 
 static bool is_in_maintenance(const struct maintenance_dir *c, const struct plan_server *s)
@@ -170,39 +170,39 @@ static bool apply_maintenance_state(struct director *d, bool report)
 
 static void on_scan_done(void *user)
 {
-        struct maintenance_scanner *c = user;
+        struct maintenance_scanner *scanner = user;
 
-        for (size_t i = 0; i < c->pending.count; i++) {
-                struct maintenance_dir *now = &c->pending.entry[i],
-                                       *before = find_directory(&c->current, now->directory);
+        for (size_t i = 0; i < scanner->pending.count; i++) {
+                struct maintenance_dir *now = &scanner->pending.entry[i],
+                                       *before = find_directory(&scanner->current, now->directory);
                 if (!now->unreadable || !before)
                         continue;
                 struct maintenance_dir swap = *now;
                 *now = *before;
                 *before = swap;
         }
-        free_directory_list(&c->current);
-        c->current = c->pending;
-        c->pending = (struct maintenance_dir_list){0};
-        if (apply_maintenance_state(c->d, true))
-                director_schedule_update(c->d);
+        free_directory_list(&scanner->current);
+        scanner->current = scanner->pending;
+        scanner->pending = (struct maintenance_dir_list){0};
+        if (apply_maintenance_state(scanner->d, true))
+                director_schedule_update(scanner->d);
 }
 
 static struct maintenance_scanner *create_scanner(struct director *d)
 {
-        struct maintenance_scanner *c = calloc(1, sizeof(*c));
+        struct maintenance_scanner *scanner = calloc(1, sizeof(*scanner));
 
-        if (!c)
+        if (!scanner)
                 return NULL;
-        c->d = d;
+        scanner->d = d;
         if (worker_new(&(struct worker_setup){.loop = d->setup.loop,
                                               .policy = SCHED_OTHER,
                                               .work = read_maintenance_dirs,
                                               .on_done = on_scan_done,
-                                              .user = c},
-                       &c->worker) == 0)
-                return c;
-        free(c);
+                                              .user = scanner},
+                       &scanner->worker) == 0)
+                return scanner;
+        free(scanner);
         return NULL;
 }
 

@@ -51,16 +51,17 @@ struct saved_state {
 /* The state file. A line "user NAME SCOPE" records a resource that needs the sysctls of SCOPE (an interface
  * or "all"). A line "found SCOPE SETTING VALUE" records the original value of a sysctl. */
 
-static void parse_state_line(struct saved_state *k, const char *line)
+static void parse_state_line(struct saved_state *saved, const char *line)
 {
         struct vip_resource user = {0};
         struct saved_sysctl found = {0};
 
-        if (k->user_count < VIP_RESOURCES_MAX && sscanf(line, "user %191s %15s", user.name, user.scope) == 2)
-                k->user[k->user_count++] = user;
-        else if (k->original_count < SAVED_SYSCTLS_MAX &&
+        if (saved->user_count < VIP_RESOURCES_MAX &&
+            sscanf(line, "user %191s %15s", user.name, user.scope) == 2)
+                saved->user[saved->user_count++] = user;
+        else if (saved->original_count < SAVED_SYSCTLS_MAX &&
                  sscanf(line, "found %15s %15s %ld", found.scope, found.name, &found.value) == 3)
-                k->original[k->original_count++] = found;
+                saved->original[saved->original_count++] = found;
 }
 
 static int read_state_file(const char *path, struct saved_state *ret_kept)
@@ -77,40 +78,40 @@ static int read_state_file(const char *path, struct saved_state *ret_kept)
         return 0;
 }
 
-static int write_state_file(const char *path, const struct saved_state *k)
+static int write_state_file(const char *path, const struct saved_state *saved)
 {
         char text[STATE_FILE_MAX];
         FILE *to = fmemopen(text, sizeof(text), "w");
 
         if (!to)
                 return -errno;
-        if (k->user_count == 0 && k->original_count == 0) {
+        if (saved->user_count == 0 && saved->original_count == 0) {
                 fclose(to);
                 return unlink(path) == -1 && errno != ENOENT ? -errno : 0;
         }
-        for (size_t i = 0; i < k->user_count; i++)
-                fprintf(to, "user %s %s\n", k->user[i].name, k->user[i].scope);
-        for (size_t i = 0; i < k->original_count; i++)
-                fprintf(to, "found %s %s %ld\n", k->original[i].scope, k->original[i].name,
-                        k->original[i].value);
+        for (size_t i = 0; i < saved->user_count; i++)
+                fprintf(to, "user %s %s\n", saved->user[i].name, saved->user[i].scope);
+        for (size_t i = 0; i < saved->original_count; i++)
+                fprintf(to, "found %s %s %ld\n", saved->original[i].scope, saved->original[i].name,
+                        saved->original[i].value);
         long n = ftell(to);
         if (fclose(to) == EOF || n <= 0 || (size_t)n >= sizeof(text))
                 return -EFBIG;
         return file_replace(path, text, (size_t)n, 0600);
 }
 
-static struct vip_resource *find_vip_resource(struct saved_state *k, const char *name)
+static struct vip_resource *find_vip_resource(struct saved_state *saved, const char *name)
 {
-        for (size_t i = 0; i < k->user_count; i++)
-                if (strcmp(k->user[i].name, name) == 0)
-                        return &k->user[i];
+        for (size_t i = 0; i < saved->user_count; i++)
+                if (strcmp(saved->user[i].name, name) == 0)
+                        return &saved->user[i];
         return NULL;
 }
 
-static bool are_interface_sysctls_needed(const struct saved_state *k, const char *scope)
+static bool are_interface_sysctls_needed(const struct saved_state *saved, const char *scope)
 {
-        for (size_t i = 0; i < k->user_count; i++)
-                if (strcmp(k->user[i].scope, scope) == 0)
+        for (size_t i = 0; i < saved->user_count; i++)
+                if (strcmp(saved->user[i].scope, scope) == 0)
                         return true;
         return false;
 }
@@ -142,10 +143,11 @@ static int write_sysctl(const char *scope, const char *name, long value)
         return file_write_value(PATH_FORMAT("/proc/sys/net/ipv4/conf/%s/%s", scope, name), text);
 }
 
-static bool is_sysctl_saved(const struct saved_state *k, const char *scope, const char *name)
+static bool is_sysctl_saved(const struct saved_state *saved, const char *scope, const char *name)
 {
-        for (size_t i = 0; i < k->original_count; i++)
-                if (strcmp(k->original[i].scope, scope) == 0 && strcmp(k->original[i].name, name) == 0)
+        for (size_t i = 0; i < saved->original_count; i++)
+                if (strcmp(saved->original[i].scope, scope) == 0 &&
+                    strcmp(saved->original[i].name, name) == 0)
                         return true;
         return false;
 }
@@ -153,24 +155,24 @@ static bool is_sysctl_saved(const struct saved_state *k, const char *scope, cons
 /* Records in the state file that the resource l->user needs the ARP sysctls, and what their original values
  * are. This must happen before the sysctls are changed, so that the original values can be restored after a
  * crash. */
-static int save_original_sysctls(struct saved_state *k, const struct loopback_vip *l, char *why)
+static int save_original_sysctls(struct saved_state *saved, const struct loopback_vip *l, char *why)
 {
         const char *scope = get_sysctl_interface(l);
-        bool fresh = !find_vip_resource(k, l->user);
+        bool fresh = !find_vip_resource(saved, l->user);
 
-        if (fresh && k->user_count == VIP_RESOURCES_MAX)
+        if (fresh && saved->user_count == VIP_RESOURCES_MAX)
                 return -ENOSPC;
         if (fresh) {
-                struct vip_resource *u = &k->user[k->user_count++];
+                struct vip_resource *u = &saved->user[saved->user_count++];
                 text_copy(u->name, sizeof(u->name), l->user);
                 text_copy(u->scope, sizeof(u->scope), scope);
         }
         for (size_t i = 0; l->ip.family == AF_INET && i < ARRAY_SIZE(arp_sysctls); i++) {
                 struct saved_sysctl f = {0};
-                if (is_sysctl_saved(k, scope, arp_sysctls[i].name))
+                if (is_sysctl_saved(saved, scope, arp_sysctls[i].name))
                         continue;
                 int error = read_sysctl(scope, arp_sysctls[i].name, &f.value);
-                if (!error && k->original_count == SAVED_SYSCTLS_MAX)
+                if (!error && saved->original_count == SAVED_SYSCTLS_MAX)
                         error = -ENOSPC;
                 if (error) {
                         snprintf(
@@ -181,10 +183,10 @@ static int save_original_sysctls(struct saved_state *k, const struct loopback_vi
                 }
                 text_copy(f.scope, sizeof(f.scope), scope);
                 text_copy(f.name, sizeof(f.name), arp_sysctls[i].name);
-                k->original[k->original_count++] = f;
+                saved->original[saved->original_count++] = f;
                 fresh = true;
         }
-        return fresh ? write_state_file(l->state_path, k) : 0;
+        return fresh ? write_state_file(l->state_path, saved) : 0;
 }
 
 /* Raises the ARP sysctls to their minimum values. Returns 1 if anything was changed, 0 if not, or a negative
@@ -214,19 +216,19 @@ static int suppress_arp(const struct loopback_vip *l, char *why)
 
 /* Restores the original values of the ARP sysctls that no resource needs anymore. If an interface has
  * disappeared, there is nothing to restore for it. */
-static int restore_sysctls(struct saved_state *k, char *why)
+static int restore_sysctls(struct saved_state *saved, char *why)
 {
         int error = 0;
         size_t left = 0;
 
-        for (size_t i = 0; i < k->original_count; i++) {
-                const struct saved_sysctl *f = &k->original[i];
-                int failed = are_interface_sysctls_needed(k, f->scope)
+        for (size_t i = 0; i < saved->original_count; i++) {
+                const struct saved_sysctl *f = &saved->original[i];
+                int failed = are_interface_sysctls_needed(saved, f->scope)
                                      ? -EBUSY
                                      : write_sysctl(f->scope, f->name, f->value);
                 if (failed == 0 || failed == -ENOENT)
                         continue;
-                k->original[left++] = *f;
+                saved->original[left++] = *f;
                 if (failed == -EBUSY)
                         continue;
                 error = failed;
@@ -235,7 +237,7 @@ static int restore_sysctls(struct saved_state *k, char *why)
                         "cannot reset net.ipv4.conf.%s.%s to %ld: %s; restore this previous value manually with sysctl",
                         f->scope, f->name, f->value, strerror(-failed));
         }
-        k->original_count = left;
+        saved->original_count = left;
         return error;
 }
 
@@ -302,12 +304,12 @@ static int remove_address(const struct ip *ip)
 
 int loopback_vip_add(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE])
 {
-        struct saved_state k;
-        int error = read_state_file(l->state_path, &k), silenced = 0;
+        struct saved_state saved;
+        int error = read_state_file(l->state_path, &saved), silenced = 0;
 
         why[0] = '\0';
         if (!error)
-                error = save_original_sysctls(&k, l, why);
+                error = save_original_sysctls(&saved, l, why);
         if (error) {
                 if (!why[0])
                         snprintf(why, LOOPBACK_MESSAGE_SIZE, "%s: %s", l->state_path, strerror(-error));
@@ -335,9 +337,9 @@ int loopback_vip_add(const struct loopback_vip *l, char why[static LOOPBACK_MESS
 
 int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE])
 {
-        struct saved_state k;
-        int error = read_state_file(l->state_path, &k);
-        struct vip_resource *u = error ? NULL : find_vip_resource(&k, l->user);
+        struct saved_state saved;
+        int error = read_state_file(l->state_path, &saved);
+        struct vip_resource *u = error ? NULL : find_vip_resource(&saved, l->user);
 
         why[0] = '\0';
         if (!error && !u)
@@ -353,9 +355,9 @@ int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_M
                         strerror(-error));
                 return error;
         }
-        *u = k.user[--k.user_count];
-        int failed = restore_sysctls(&k, why);
-        error = write_state_file(l->state_path, &k);
+        *u = saved.user[--saved.user_count];
+        int failed = restore_sysctls(&saved, why);
+        error = write_state_file(l->state_path, &saved);
         if (error && !failed)
                 snprintf(why, LOOPBACK_MESSAGE_SIZE, "%s: %s", l->state_path, strerror(-error));
         return failed ? failed : error;
@@ -363,11 +365,12 @@ int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_M
 
 bool loopback_vip_exists(const struct loopback_vip *l)
 {
-        struct saved_state k;
+        struct saved_state saved;
         struct netlink n;
         bool there = false;
 
-        if (read_state_file(l->state_path, &k) < 0 || !find_vip_resource(&k, l->user) || netlink_open(&n) < 0)
+        if (read_state_file(l->state_path, &saved) < 0 || !find_vip_resource(&saved, l->user) ||
+            netlink_open(&n) < 0)
                 return false;
         if (check_address_exists(&n, &l->ip, &there) < 0)
                 there = false;

@@ -51,20 +51,20 @@ static int server_index_build(const struct director_plan *plan, struct server_in
         return 0;
 }
 
-static void server_index_free(struct server_index *p)
+static void server_index_free(struct server_index *servers)
 {
-        free(p->entry);
-        *p = (struct server_index){0};
+        free(servers->entry);
+        *servers = (struct server_index){0};
 }
 
 /* Returns the number of entries that sort before `r`. */
-static size_t find_lower_bound(const struct server_index *p, const struct real_server *r)
+static size_t find_lower_bound(const struct server_index *servers, const struct real_server *r)
 {
-        size_t low = 0, high = p->count;
+        size_t low = 0, high = servers->count;
 
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
-                if (lb_server_compare(p->entry[middle].real, r) < 0)
+                if (lb_server_compare(servers->entry[middle].real, r) < 0)
                         low = middle + 1;
                 else
                         high = middle;
@@ -73,16 +73,17 @@ static size_t find_lower_bound(const struct server_index *p, const struct real_s
 }
 
 /* Returns the first of `*ret_count` consecutive entries for the server. Port 0 matches every port. */
-static const struct server_index_entry *server_index_find(const struct server_index *p, const struct ip *ip,
-                                                          uint16_t port, size_t *ret_count)
+static const struct server_index_entry *server_index_find(const struct server_index *servers,
+                                                          const struct ip *ip, uint16_t port,
+                                                          size_t *ret_count)
 {
-        size_t first = find_lower_bound(p, &(struct real_server){.ip = *ip, .port = port}), n = 0;
+        size_t first = find_lower_bound(servers, &(struct real_server){.ip = *ip, .port = port}), n = 0;
 
-        while (first + n < p->count && ip_equal(&p->entry[first + n].real->ip, ip) &&
-               (port == 0 || p->entry[first + n].real->port == port))
+        while (first + n < servers->count && ip_equal(&servers->entry[first + n].real->ip, ip) &&
+               (port == 0 || servers->entry[first + n].real->port == port))
                 n++;
         *ret_count = n;
-        return p->entry + first;
+        return servers->entry + first;
 }
 
 /* --- The farm --- */
@@ -277,21 +278,21 @@ static enum check_state combine_check_results(const struct farm *f, const struct
         return state;
 }
 
-static bool update_server_from_checks(struct farm *f, const struct check_binding *u, instant now)
+static bool update_server_from_checks(struct farm *f, const struct check_binding *binding, instant now)
 {
-        const struct plan_service *p = &f->plan->service[u->service];
-        struct farm_server *s = &f->service[u->service].server[u->server];
+        const struct plan_service *p = &f->plan->service[binding->service];
+        struct farm_server *s = &f->service[binding->service].server[binding->server];
         enum server_state state;
 
-        if (p->server[u->server].use == USE_ALWAYS || p->server[u->server].use == USE_NEVER)
+        if (p->server[binding->server].use == USE_ALWAYS || p->server[binding->server].use == USE_NEVER)
                 return false;
-        state = next_server_state(p, s->state, combine_check_results(f, &p->server[u->server]));
+        state = next_server_state(p, s->state, combine_check_results(f, &p->server[binding->server]));
         if (state == s->state)
                 return false;
         set_server_state(f, s, state);
         s->up_since = now;
-        mark_service_changed(f, u->service);
-        update_service_up_state(f, u->service);
+        mark_service_changed(f, binding->service);
+        update_service_up_state(f, binding->service);
         return true;
 }
 
@@ -300,18 +301,21 @@ static bool update_server_from_checks(struct farm *f, const struct check_binding
 static const struct check_binding *first_check_binding(const struct farm *f, size_t check)
 {
         struct check_binding sought = {.check = check};
-        const struct check_binding *u = f->binding_count ? bsearch(&sought, f->binding, f->binding_count,
-                                                                   sizeof(*f->binding), compare_by_check)
-                                                         : NULL;
+        const struct check_binding *binding = f->binding_count
+                                                      ? bsearch(&sought, f->binding, f->binding_count,
+                                                                sizeof(*f->binding), compare_by_check)
+                                                      : NULL;
 
-        while (u && u > f->binding && u[-1].check == check)
-                u--;
-        return u;
+        while (binding && binding > f->binding && binding[-1].check == check)
+                binding--;
+        return binding;
 }
 
-static const struct check_binding *next_check_binding(const struct farm *f, const struct check_binding *u)
+static const struct check_binding *next_check_binding(const struct farm *f,
+                                                      const struct check_binding *binding)
 {
-        return u + 1 < f->binding + f->binding_count && u[1].check == u->check ? u + 1 : NULL;
+        return binding + 1 < f->binding + f->binding_count && binding[1].check == binding->check ? binding + 1
+                                                                                                 : NULL;
 }
 
 bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now)
@@ -321,8 +325,9 @@ bool farm_record_check_result(struct farm *f, size_t check, enum check_state hea
         if (f->check_state[check] == health)
                 return false;
         f->check_state[check] = health;
-        for (const struct check_binding *u = first_check_binding(f, check); u; u = next_check_binding(f, u))
-                changed |= update_server_from_checks(f, u, now);
+        for (const struct check_binding *binding = first_check_binding(f, check); binding;
+             binding = next_check_binding(f, binding))
+                changed |= update_server_from_checks(f, binding, now);
         return changed;
 }
 
@@ -363,8 +368,9 @@ bool farm_set_weight_percent(struct farm *f, size_t check, uint8_t percent)
         if (f->weight_percent[check] == percent)
                 return false;
         f->weight_percent[check] = percent;
-        for (const struct check_binding *u = first_check_binding(f, check); u; u = next_check_binding(f, u))
-                mark_service_changed(f, u->service);
+        for (const struct check_binding *binding = first_check_binding(f, check); binding;
+             binding = next_check_binding(f, binding))
+                mark_service_changed(f, binding->service);
         return true;
 }
 

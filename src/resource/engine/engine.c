@@ -118,9 +118,9 @@ void engine_free(struct engine *e)
         final_stop_free_all(&e->context);
         crm_tools_free(e->context.crm_tools);
         while (e->context.stopping_databases) {
-                struct data_helper *p = e->context.stopping_databases;
-                e->context.stopping_databases = data_helper_next_stopping(p);
-                data_helper_free(p);
+                struct data_helper *helper = e->context.stopping_databases;
+                e->context.stopping_databases = data_helper_next_stopping(helper);
+                data_helper_free(helper);
         }
         bgp_daemons_free(&e->context);
         systemd_bus_free(e->context.bus);

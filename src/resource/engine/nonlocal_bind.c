@@ -41,10 +41,10 @@ static unsigned families_needing_nonlocal_bind(const struct resource_group *g)
         return needed;
 }
 
-static const char *marker_file_path(const struct resource_context *w, const char *family,
+static const char *marker_file_path(const struct resource_context *context, const char *family,
                                     char path[static PATH_MAX])
 {
-        text_format(path, PATH_MAX, "%s/nonlocal-bind.%s", w->setup.run_dir, family);
+        text_format(path, PATH_MAX, "%s/nonlocal-bind.%s", context->setup.run_dir, family);
         return path;
 }
 
@@ -59,14 +59,14 @@ static bool is_sysctl_disabled(const char *family)
         return file_read_number(PATH_FORMAT("/proc/sys/net/%s/ip_nonlocal_bind", family), 1) == 0;
 }
 
-static void enable_sysctl(const struct resource_context *w, const char *family)
+static void enable_sysctl(const struct resource_context *context, const char *family)
 {
         static bool warned;
         char path[PATH_MAX];
 
         if (!is_sysctl_disabled(family))
                 return;
-        int error = file_write_text(marker_file_path(w, family, path), "", 0600);
+        int error = file_write_text(marker_file_path(context, family, path), "", 0600);
         if (!error)
                 error = write_sysctl(family, "1");
         if (!error)
@@ -80,11 +80,11 @@ static void enable_sysctl(const struct resource_context *w, const char *family)
         warned = true;
 }
 
-static void restore_sysctl(const struct resource_context *w, const char *family)
+static void restore_sysctl(const struct resource_context *context, const char *family)
 {
         char path[PATH_MAX];
 
-        if (access(marker_file_path(w, family, path), F_OK) == 0 && write_sysctl(family, "0") == 0)
+        if (access(marker_file_path(context, family, path), F_OK) == 0 && write_sysctl(family, "0") == 0)
                 unlink(path);
 }
 
@@ -105,8 +105,8 @@ void nonlocal_bind_update(struct resource_group *g, bool ending)
         }
 }
 
-void nonlocal_bind_reset_after_crash(const struct resource_context *w)
+void nonlocal_bind_reset_after_crash(const struct resource_context *context)
 {
-        for (size_t i = 0; w->setup.run_dir && i < ARRAY_SIZE(family_names); i++)
-                restore_sysctl(w, family_names[i]);
+        for (size_t i = 0; context->setup.run_dir && i < ARRAY_SIZE(family_names); i++)
+                restore_sysctl(context, family_names[i]);
 }

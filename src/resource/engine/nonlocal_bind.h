@@ -10,4 +10,4 @@
  * `ending` means that the group is about to be freed. */
 void nonlocal_bind_update(struct resource_group *g, bool ending);
 /* Disables the ip_nonlocal_bind sysctls if an earlier haven-core had enabled them and then crashed. */
-void nonlocal_bind_reset_after_crash(const struct resource_context *w);
+void nonlocal_bind_reset_after_crash(const struct resource_context *context);

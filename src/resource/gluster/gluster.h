@@ -39,7 +39,7 @@ int gluster_run_cli(char text[static GLUSTER_OUTPUT_SIZE], char *const *words);
 
 /* Returns true if this node's brick is missing or was wiped: the node should have a brick, but the brick
  * directory is not marked with gluster's volume ID. */
-bool gluster_is_brick_lost(const struct gluster_params *w);
+bool gluster_is_brick_lost(const struct gluster_params *params);
 
 /* --- volume.c: glusterd, the trusted storage pool and the volume --- */
 #define GLUSTERD_STATE_DIR "/var/lib/glusterd" /* The state directory of glusterd. */
@@ -60,13 +60,13 @@ bool gluster_daemon_stop(void);
 void gluster_stop_or_move_processes(void);
 /* Creates the volume if this is the group's first node, and otherwise waits until that node has created it. A
  * reinstalled node rejoins the pool. */
-void gluster_prepare_volume(struct gluster_params *w);
-/* Asks gluster which nodes have the volume's bricks, and moves those nodes to the front of the lists in `w`.
- * Leaves `w` unchanged if gluster does not respond. */
-void gluster_query_brick_nodes(struct gluster_params *w);
+void gluster_prepare_volume(struct gluster_params *params);
+/* Asks gluster which nodes have the volume's bricks, and moves those nodes to the front of the lists in `params`.
+ * Leaves `params` unchanged if gluster does not respond. */
+void gluster_query_brick_nodes(struct gluster_params *params);
 /* Adds the group's nodes that are not yet in gluster's trusted storage pool to the pool. Does nothing unless
- * this node is the first in `w`. */
-void gluster_add_missing_peers(const struct gluster_params *w);
+ * this node is the first in `params`. */
+void gluster_add_missing_peers(const struct gluster_params *params);
 /* Returns the number of connected nodes in gluster's trusted storage pool, including this one. */
 size_t gluster_count_connected_nodes(void);
 
@@ -77,28 +77,29 @@ bool gluster_has_peers_or_volumes(void);
  * the other nodes' information identifies it with certainty. If not, the function prints what it is waiting
  * for, or exits with instructions for the operator. Returns false only if there is nothing to rejoin: all
  * other nodes have responded, and none has the volume. */
-bool gluster_rejoin_pool(const struct gluster_params *w);
+bool gluster_rejoin_pool(const struct gluster_params *params);
 /* Makes gluster refill this node's empty brick from the other bricks, after a reinstallation. This happens
  * only once per volume: at the first start of the volume after gluster_rejoin_pool() has restored the node's
  * pool membership. gluster_rejoin_pool() may have done so while starting another volume. */
-void gluster_refill_brick(const struct gluster_params *w);
+void gluster_refill_brick(const struct gluster_params *params);
 
 /* --- heal.c: the location and health of the bricks --- */
 /* Parses the output of `gluster volume info`, and moves the nodes that have the volume's bricks to the front
- * of `w`, regardless of their order in the group. */
-void gluster_parse_brick_nodes(struct gluster_params *w, const char *info);
+ * of `params`, regardless of their order in the group. */
+void gluster_parse_brick_nodes(struct gluster_params *params, const char *info);
 struct heal_status {
         bool offline[GLUSTER_NODES_MAX];      /* The node's brick is not connected. */
         unsigned long long unhealed_files;    /* Files that are missing or different on some brick. */
         unsigned long long split_brain_files; /* Files in split brain. */
 };
 /* Parses the output of `gluster volume heal VOLUME info summary`. Returns false if `text` lists no brick. */
-bool gluster_parse_heal_status(const struct gluster_params *w, const char *text, struct heal_status *ret);
+bool gluster_parse_heal_status(const struct gluster_params *params, const char *text,
+                               struct heal_status *ret);
 /* Queries the heal status. Returns false if gluster does not report it. */
-bool gluster_query_heal_status(const struct gluster_params *w, struct heal_status *ret);
+bool gluster_query_heal_status(const struct gluster_params *params, struct heal_status *ret);
 /* Triggers a heal if all bricks are connected and files need healing. Gluster's own self-heal may wait for
  * ten minutes. */
-void gluster_trigger_heal(const struct gluster_params *w, const struct heal_status *h);
+void gluster_trigger_heal(const struct gluster_params *params, const struct heal_status *h);
 /* Describes the heal status in `text`. Returns false, with `text` empty, if the volume is healthy. */
-bool gluster_describe_heal_status(const struct gluster_params *w, const struct heal_status *h, char *text,
-                                  size_t size);
+bool gluster_describe_heal_status(const struct gluster_params *params, const struct heal_status *h,
+                                  char *text, size_t size);

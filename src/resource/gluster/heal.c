@@ -11,34 +11,34 @@
 
 /* Returns the index of the node that has a brick such as "10.0.0.1:/srv/brick", or -1 if it is not in the
  * group. */
-static int find_brick_node(const struct gluster_params *w, const char *brick)
+static int find_brick_node(const struct gluster_params *params, const char *brick)
 {
-        for (size_t i = 0; i < w->count; i++) {
-                size_t n = strlen(w->address[i]);
-                if (strncmp(brick, w->address[i], n) == 0 && brick[n] == ':')
+        for (size_t i = 0; i < params->count; i++) {
+                size_t n = strlen(params->address[i]);
+                if (strncmp(brick, params->address[i], n) == 0 && brick[n] == ':')
                         return (int)i;
         }
         return -1;
 }
 
 /* Moves `node` forward to index `place`, shifting the nodes in between back by one. */
-static void move_node_to_index(struct gluster_params *w, size_t place, size_t node)
+static void move_node_to_index(struct gluster_params *params, size_t place, size_t node)
 {
-        const char *name = w->name[node], *address = w->address[node];
+        const char *name = params->name[node], *address = params->address[node];
 
         for (size_t i = node; i > place; i--) {
-                w->name[i] = w->name[i - 1];
-                w->address[i] = w->address[i - 1];
+                params->name[i] = params->name[i - 1];
+                params->address[i] = params->address[i - 1];
         }
-        w->name[place] = name;
-        w->address[place] = address;
-        if (w->self == node)
-                w->self = place;
-        else if (w->self >= place && w->self < node)
-                w->self++;
+        params->name[place] = name;
+        params->address[place] = address;
+        if (params->self == node)
+                params->self = place;
+        else if (params->self >= place && params->self < node)
+                params->self++;
 }
 
-void gluster_parse_brick_nodes(struct gluster_params *w, const char *info)
+void gluster_parse_brick_nodes(struct gluster_params *params, const char *info)
 {
         size_t place = 0;
 
@@ -46,9 +46,9 @@ void gluster_parse_brick_nodes(struct gluster_params *w, const char *info)
                 const char *message = text_skip_prefix(line, "Brick");
                 const char *brick =
                         message && isdigit((unsigned char)*message) ? strstr(message, ": ") : NULL;
-                int node = brick && place < BRICK_COUNT ? find_brick_node(w, brick + 2) : -1;
+                int node = brick && place < BRICK_COUNT ? find_brick_node(params, brick + 2) : -1;
                 if (node >= (int)place)
-                        move_node_to_index(w, place++, (size_t)node);
+                        move_node_to_index(params, place++, (size_t)node);
         }
 }
 
@@ -64,7 +64,7 @@ static void update_maximum(unsigned long long *count, const char *number)
 /* The output of `gluster volume heal VOLUME info summary` has one paragraph per brick, with a count of the
  * files that need healing. If one brick lacks a file, each of the other bricks counts that file. The function
  * therefore takes the largest count, not the sum. */
-bool gluster_parse_heal_status(const struct gluster_params *w, const char *text, struct heal_status *ret)
+bool gluster_parse_heal_status(const struct gluster_params *params, const char *text, struct heal_status *ret)
 {
         int node = -1;
         size_t copies = 0;
@@ -74,7 +74,7 @@ bool gluster_parse_heal_status(const struct gluster_params *w, const char *text,
                 const char *message;
                 end = line + strcspn(line, "\n");
                 if ((message = text_skip_prefix(line, "Brick "))) {
-                        node = find_brick_node(w, message);
+                        node = find_brick_node(params, message);
                         copies++;
                 } else if ((message = text_skip_prefix(line, "Status: ")) && node >= 0) {
                         ret->offline[node] = !text_skip_prefix(message, "Connected");
@@ -87,35 +87,35 @@ bool gluster_parse_heal_status(const struct gluster_params *w, const char *text,
         return copies > 0;
 }
 
-bool gluster_query_heal_status(const struct gluster_params *w, struct heal_status *ret)
+bool gluster_query_heal_status(const struct gluster_params *params, struct heal_status *ret)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
 
-        return GLUSTER_CLI(text, "volume", "heal", (char *)w->volume, "info", "summary") == 0 &&
-               gluster_parse_heal_status(w, text, ret);
+        return GLUSTER_CLI(text, "volume", "heal", (char *)params->volume, "info", "summary") == 0 &&
+               gluster_parse_heal_status(params, text, ret);
 }
 
-void gluster_trigger_heal(const struct gluster_params *w, const struct heal_status *h)
+void gluster_trigger_heal(const struct gluster_params *params, const struct heal_status *h)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
 
-        for (size_t i = 0; i < w->count; i++)
+        for (size_t i = 0; i < params->count; i++)
                 if (h->offline[i])
                         return;
-        if (w->self < BRICK_COUNT && h->unhealed_files > h->split_brain_files)
-                (void)GLUSTER_CLI(text, "volume", "heal", (char *)w->volume);
+        if (params->self < BRICK_COUNT && h->unhealed_files > h->split_brain_files)
+                (void)GLUSTER_CLI(text, "volume", "heal", (char *)params->volume);
 }
 
-bool gluster_describe_heal_status(const struct gluster_params *w, const struct heal_status *h, char *text,
-                                  size_t size)
+bool gluster_describe_heal_status(const struct gluster_params *params, const struct heal_status *h,
+                                  char *text, size_t size)
 {
         size_t n = 0;
 
         text[0] = '\0';
-        for (size_t i = 0; i < w->count; i++)
+        for (size_t i = 0; i < params->count; i++)
                 if (h->offline[i])
                         n += text_format(text + n, size - n, "%s%s is not connected", n ? ", " : "",
-                                         w->name[i]);
+                                         params->name[i]);
         if (h->unhealed_files > h->split_brain_files)
                 n += text_format(text + n, size - n, "%s%llu files are being healed", n ? ", " : "",
                                  h->unhealed_files - h->split_brain_files);
@@ -123,6 +123,6 @@ bool gluster_describe_heal_status(const struct gluster_params *w, const struct h
                 n += text_format(
                         text + n, size - n,
                         "%s%llu files are in split brain; run: gluster volume heal %s info split-brain",
-                        n ? ", " : "", h->split_brain_files, w->volume);
+                        n ? ", " : "", h->split_brain_files, params->volume);
         return n > 0;
 }

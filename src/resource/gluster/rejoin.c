@@ -77,12 +77,12 @@ static bool extract_uuid_before(const char *text, const char *mark, char uuid[st
 }
 
 /* Finds the UUID of the node that has the brick of `node`. `info` is the volume information in XML. */
-static bool find_brick_uuid(const struct gluster_params *w, const char *info, size_t node,
+static bool find_brick_uuid(const struct gluster_params *params, const char *info, size_t node,
                             char uuid[static UUID_TEXT_SIZE])
 {
         char mark[640];
 
-        text_format(mark, sizeof(mark), "\">%s:%s", w->address[node], w->brick);
+        text_format(mark, sizeof(mark), "\">%s:%s", params->address[node], params->brick);
         return extract_uuid_before(info, mark, uuid);
 }
 
@@ -90,43 +90,43 @@ static bool find_brick_uuid(const struct gluster_params *w, const char *info, si
  * and `info` is its volume information. If this node should have a brick, the UUID must be found with that
  * brick in `info`. Otherwise the UUID is taken from the other node's pool list. Returns true if the UUID was
  * found. Sets `ret_strange` if the other node does not know this node at all. */
-static bool find_own_uuid(const struct gluster_params *w, char *other, const char *info,
+static bool find_own_uuid(const struct gluster_params *params, char *other, const char *info,
                           char uuid[static UUID_TEXT_SIZE], bool *ret_strange)
 {
         static char list[GLUSTER_OUTPUT_SIZE];
         char mark[64];
 
         *ret_strange = false;
-        if (w->self < BRICK_COUNT && find_brick_uuid(w, info, w->self, uuid))
+        if (params->self < BRICK_COUNT && find_brick_uuid(params, info, params->self, uuid))
                 return true;
-        text_format(mark, sizeof(mark), "\t%s", w->address[w->self]);
+        text_format(mark, sizeof(mark), "\t%s", params->address[params->self]);
         if (GLUSTER_CLI(list, other, "pool", "list") != 0)
                 return false;
         *ret_strange = !extract_uuid_before(list, mark, uuid);
-        return !*ret_strange && w->self >= BRICK_COUNT;
+        return !*ret_strange && params->self >= BRICK_COUNT;
 }
 
-static void query_peers(const struct gluster_params *w, struct peer_query_result *ret)
+static void query_peers(const struct gluster_params *params, struct peer_query_result *ret)
 {
         static char info[GLUSTER_OUTPUT_SIZE];
         char other[64], uuid[UUID_TEXT_SIZE];
         bool strange;
 
         *ret = (struct peer_query_result){0};
-        for (size_t i = 0; i < w->count; i++) {
-                if (i == w->self)
+        for (size_t i = 0; i < params->count; i++) {
+                if (i == params->self)
                         continue;
-                text_format(other, sizeof(other), "--remote-host=%s", w->address[i]);
-                (void)GLUSTER_CLI(info, other, "--xml", "volume", "info", (char *)w->volume);
+                text_format(other, sizeof(other), "--remote-host=%s", params->address[i]);
+                (void)GLUSTER_CLI(info, other, "--xml", "volume", "info", (char *)params->volume);
                 if (!strstr(info, "<hostUuid>")) {
                         if (!strstr(info, "does not exist"))
-                                ret->unreachable_node = w->name[i];
+                                ret->unreachable_node = params->name[i];
                         continue;
                 }
                 ret->with_volume++;
                 for (size_t k = 0; k < BRICK_COUNT; k++)
-                        (void)find_brick_uuid(w, info, k, ret->brick_uuid[k]);
-                bool found = find_own_uuid(w, other, info, uuid, &strange);
+                        (void)find_brick_uuid(params, info, k, ret->brick_uuid[k]);
+                bool found = find_own_uuid(params, other, info, uuid, &strange);
                 ret->not_peered += strange;
                 if (!found || (ret->matching_uuid && strcmp(uuid, ret->own_uuid) != 0))
                         continue;
@@ -165,7 +165,7 @@ static bool stop_glusterd(void)
 /* Writes this node's previous UUID and its peers into glusterd's state directory, and restarts glusterd. The
  * peers are written last, because gluster_has_peers_or_volumes() takes their presence as proof that the node
  * is in a pool. If this function is interrupted before that step, the next start therefore runs it again. */
-static void restore_pool_membership(const struct gluster_params *w, const struct peer_query_result *p)
+static void restore_pool_membership(const struct gluster_params *params, const struct peer_query_result *p)
 {
         char path[128], text[192];
 
@@ -179,10 +179,10 @@ static void restore_pool_membership(const struct gluster_params *w, const struct
                     get_gluster_operating_version());
         write_file_or_fail(GLUSTERD_STATE_DIR "/glusterd.info", text);
         for (size_t i = 0; i < BRICK_COUNT; i++)
-                if (i != w->self && p->brick_uuid[i][0]) {
+                if (i != params->self && p->brick_uuid[i][0]) {
                         text_format(path, sizeof(path), GLUSTERD_STATE_DIR "/peers/%s", p->brick_uuid[i]);
                         text_format(text, sizeof(text), "uuid=%s\nstate=3\nhostname1=%s\n", p->brick_uuid[i],
-                                    w->address[i]);
+                                    params->address[i]);
                         write_file_or_fail(path, text);
                 }
         agent_log_event("this node was reinstalled; restored its membership in the gluster pool");
@@ -191,21 +191,22 @@ static void restore_pool_membership(const struct gluster_params *w, const struct
 
 /* Restores this reinstalled node's membership in the gluster pool, unless that has already been done. Several
  * volumes may be starting at once, and the lock ensures that only the first of them does the work. */
-static void restore_pool_membership_once(const struct gluster_params *w, const struct peer_query_result *p)
+static void restore_pool_membership_once(const struct gluster_params *params,
+                                         const struct peer_query_result *p)
 {
         int lock = gluster_daemon_lock();
 
         if (!gluster_has_peers_or_volumes())
-                restore_pool_membership(w, p);
+                restore_pool_membership(params, p);
         close(lock);
 }
 
-static void fail_brick_not_empty(const struct gluster_params *w)
+static void fail_brick_not_empty(const struct gluster_params *params)
 {
         agent_fail(
                 AGENT_FAILED,
                 "this node was reinstalled, so its brick must be empty, but %s contains files; move the files away so that the other nodes can copy the volume's data to this brick",
-                w->brick);
+                params->brick);
 }
 
 static bool is_own_uuid(const char *uuid)
@@ -222,7 +223,7 @@ bool gluster_has_peers_or_volumes(void)
                !is_directory_empty(GLUSTERD_STATE_DIR "/vols");
 }
 
-bool gluster_rejoin_pool(const struct gluster_params *w)
+bool gluster_rejoin_pool(const struct gluster_params *params)
 {
         /* Number of calls in which this node seemed to belong to a different pool than the other nodes. */
         static int foreign;
@@ -232,14 +233,14 @@ bool gluster_rejoin_pool(const struct gluster_params *w)
         bool known = gluster_has_peers_or_volumes();
         struct peer_query_result p;
 
-        query_peers(w, &p);
+        query_peers(params, &p);
         if (p.with_volume == 0 && !p.unreachable_node)
                 return false;
         if (p.with_volume == 0)
                 gluster_report_progress("waiting for glusterd on %s", p.unreachable_node);
         else if (known && is_own_uuid(p.own_uuid))
                 gluster_report_progress("waiting for the definition of volume %s from the other nodes",
-                                        w->volume);
+                                        params->volume);
         /* The other nodes do not know this node's UUID. Ask again a few times before failing, because a node
          * that has just joined the pool is not listed with its UUID immediately. */
         else if (known && ++foreign < POOL_MISMATCH_QUERIES_MAX)
@@ -249,40 +250,40 @@ bool gluster_rejoin_pool(const struct gluster_params *w)
                 agent_fail(
                         AGENT_FAILED,
                         "the other nodes have volume %s, but the local glusterd belongs to a different pool or has its own volumes; see 'gluster pool list' and 'gluster volume list'",
-                        w->volume);
+                        params->volume);
         else if (p.not_peered == p.with_volume)
                 gluster_report_progress("waiting for the other nodes to add this new node to the pool");
-        else if (p.matching_uuid * 2 < w->count && p.unreachable_node)
+        else if (p.matching_uuid * 2 < params->count && p.unreachable_node)
                 gluster_report_progress(
                         "this node was reinstalled; waiting for glusterd on %s to confirm this node's previous identity (UUID)",
                         p.unreachable_node);
-        else if (p.matching_uuid < p.with_volume || p.matching_uuid * 2 < w->count)
+        else if (p.matching_uuid < p.with_volume || p.matching_uuid * 2 < params->count)
                 agent_fail(
                         AGENT_FAILED,
                         "this reinstalled node cannot rejoin the volume, because most other nodes have no brick at %s:%s; compare this node's address and the setting 'brick' with 'gluster volume info %s' on another node",
-                        w->address[w->self], w->brick, w->volume);
-        else if (w->self < BRICK_COUNT && !is_directory_empty(w->brick))
-                fail_brick_not_empty(w);
+                        params->address[params->self], params->brick, params->volume);
+        else if (params->self < BRICK_COUNT && !is_directory_empty(params->brick))
+                fail_brick_not_empty(params);
         else
-                restore_pool_membership_once(w, &p);
+                restore_pool_membership_once(params, &p);
         return true;
 }
 
 /* Resets this node's brick. glusterd must be restarted first, because it looks for brick directories only at
  * startup and otherwise refuses the reset. */
-static void reset_brick(const struct gluster_params *w)
+static void reset_brick(const struct gluster_params *params)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
-        char copy[640], *volume = (char *)w->volume;
+        char copy[640], *volume = (char *)params->volume;
         int lock = gluster_daemon_lock();
 
-        text_format(copy, sizeof(copy), "%s:%s", w->address[w->self], w->brick);
+        text_format(copy, sizeof(copy), "%s:%s", params->address[params->self], params->brick);
         do {
                 gluster_report_progress(
                         "the brick is new and is being filled with the data from the other nodes");
                 (void)stop_glusterd();
                 gluster_daemon_start_locked();
-                while (gluster_count_connected_nodes() * 2 <= w->count)
+                while (gluster_count_connected_nodes() * 2 <= params->count)
                         usleep(POLL_INTERVAL_US);
                 /* Ignore a failure, because an earlier attempt may already have done this step. */
                 (void)GLUSTER_CLI(text, "volume", "reset-brick", volume, copy, "start");
@@ -293,16 +294,17 @@ static void reset_brick(const struct gluster_params *w)
 /* A marker file ensures that the brick is reset only once per volume. If the brick directory is found empty
  * at a later start, its disk may simply not be mounted, and a reset would copy the data to the wrong file
  * system. */
-void gluster_refill_brick(const struct gluster_params *w)
+void gluster_refill_brick(const struct gluster_params *params)
 {
         char done[128];
 
-        text_format(done, sizeof(done), REJOINED_MARKER_PATH "-%s", w->volume);
-        if (w->self >= BRICK_COUNT || access(REJOINED_MARKER_PATH, F_OK) == -1 || access(done, F_OK) == 0)
+        text_format(done, sizeof(done), REJOINED_MARKER_PATH "-%s", params->volume);
+        if (params->self >= BRICK_COUNT || access(REJOINED_MARKER_PATH, F_OK) == -1 ||
+            access(done, F_OK) == 0)
                 return;
-        if (gluster_is_brick_lost(w) && !is_directory_empty(w->brick))
-                fail_brick_not_empty(w);
-        if (gluster_is_brick_lost(w))
-                reset_brick(w);
+        if (gluster_is_brick_lost(params) && !is_directory_empty(params->brick))
+                fail_brick_not_empty(params);
+        if (gluster_is_brick_lost(params))
+                reset_brick(params);
         write_file_or_fail(done, "");
 }

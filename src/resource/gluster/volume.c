@@ -234,29 +234,29 @@ static bool is_in_pool(const char *list, const char *address)
 }
 
 /* Allows only the nodes of the group to mount the volume. */
-static int restrict_access_to_nodes(const struct gluster_params *w)
+static int restrict_access_to_nodes(const struct gluster_params *params)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
         char allowed[GLUSTER_NODES_MAX * 48] = "";
         size_t n = 0;
 
-        for (size_t i = 0; i < w->count; i++)
-                n += text_format(allowed + n, sizeof(allowed) - n, "%s%s", i ? "," : "", w->address[i]);
-        return GLUSTER_CLI(text, "volume", "set", (char *)w->volume, "auth.allow", allowed);
+        for (size_t i = 0; i < params->count; i++)
+                n += text_format(allowed + n, sizeof(allowed) - n, "%s%s", i ? "," : "", params->address[i]);
+        return GLUSTER_CLI(text, "volume", "set", (char *)params->volume, "auth.allow", allowed);
 }
 
-void gluster_add_missing_peers(const struct gluster_params *w)
+void gluster_add_missing_peers(const struct gluster_params *params)
 {
         static char list[GLUSTER_OUTPUT_SIZE], text[GLUSTER_OUTPUT_SIZE];
         bool more = false;
 
-        if (w->self != 0 || GLUSTER_CLI(list, "pool", "list") != 0)
+        if (params->self != 0 || GLUSTER_CLI(list, "pool", "list") != 0)
                 return;
-        for (size_t i = 1; i < w->count; i++)
-                if (!is_in_pool(list, w->address[i]))
-                        more |= GLUSTER_CLI(text, "peer", "probe", (char *)w->address[i]) == 0;
+        for (size_t i = 1; i < params->count; i++)
+                if (!is_in_pool(list, params->address[i]))
+                        more |= GLUSTER_CLI(text, "peer", "probe", (char *)params->address[i]) == 0;
         if (more)
-                (void)restrict_access_to_nodes(w);
+                (void)restrict_access_to_nodes(params);
 }
 
 size_t gluster_count_connected_nodes(void)
@@ -271,22 +271,22 @@ size_t gluster_count_connected_nodes(void)
         return count;
 }
 
-static void add_all_nodes_to_pool(const struct gluster_params *w)
+static void add_all_nodes_to_pool(const struct gluster_params *params)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
 
-        for (size_t i = 1; i < w->count; i++)
-                while (GLUSTER_CLI(text, "peer", "probe", (char *)w->address[i]) != 0) {
+        for (size_t i = 1; i < params->count; i++)
+                while (GLUSTER_CLI(text, "peer", "probe", (char *)params->address[i]) != 0) {
                         if (strstr(text, "another cluster"))
                                 agent_fail(
                                         AGENT_FAILED,
                                         "%s already belongs to another gluster pool; see 'gluster pool list' on "
                                         "that node",
-                                        w->name[i]);
-                        gluster_report_progress("waiting for glusterd on %s", w->name[i]);
+                                        params->name[i]);
+                        gluster_report_progress("waiting for glusterd on %s", params->name[i]);
                         usleep(POLL_INTERVAL_US);
                 }
-        while (gluster_count_connected_nodes() < w->count) {
+        while (gluster_count_connected_nodes() < params->count) {
                 gluster_report_progress("waiting for all peers to connect to the gluster pool");
                 usleep(POLL_INTERVAL_US);
         }
@@ -310,14 +310,14 @@ static void run_cli_with_retries(char *const *words)
 
 #define GLUSTER_CLI_RETRY(...) run_cli_with_retries((char *[]){__VA_ARGS__, NULL})
 
-static void create_volume(const struct gluster_params *w)
+static void create_volume(const struct gluster_params *params)
 {
-        char *volume = (char *)w->volume, brick[BRICK_COUNT][600];
+        char *volume = (char *)params->volume, brick[BRICK_COUNT][600];
 
-        add_all_nodes_to_pool(w);
+        add_all_nodes_to_pool(params);
         for (size_t i = 0; i < BRICK_COUNT; i++)
-                text_format(brick[i], sizeof(brick[i]), "%s:%s", w->address[i], w->brick);
-        if (w->has_arbiter_brick)
+                text_format(brick[i], sizeof(brick[i]), "%s:%s", params->address[i], params->brick);
+        if (params->has_arbiter_brick)
                 /* "force" permits bricks on the root file system. */
                 GLUSTER_CLI_RETRY("volume", "create", volume, "replica", "3", "arbiter", "1", brick[0],
                                   brick[1], brick[2], "force");
@@ -326,63 +326,65 @@ static void create_volume(const struct gluster_params *w)
                                   "force");
 }
 
-static bool volume_exists(const struct gluster_params *w, char info[static GLUSTER_OUTPUT_SIZE])
+static bool volume_exists(const struct gluster_params *params, char info[static GLUSTER_OUTPUT_SIZE])
 {
-        return GLUSTER_CLI(info, "volume", "info", (char *)w->volume) == 0 && strstr(info, "Volume Name:");
+        return GLUSTER_CLI(info, "volume", "info", (char *)params->volume) == 0 &&
+               strstr(info, "Volume Name:");
 }
 
 /* Sets the options of the volume and starts it. The access restriction and the quorum are set whenever the
  * volume has never been started, so an interrupted earlier attempt cannot leave them out. */
-static void configure_and_start_volume(const struct gluster_params *w, const char *info)
+static void configure_and_start_volume(const struct gluster_params *params, const char *info)
 {
-        char line[64], *volume = (char *)w->volume;
+        char line[64], *volume = (char *)params->volume;
 
         if (strstr(info, "Status: Created")) {
-                while (restrict_access_to_nodes(w) != 0)
+                while (restrict_access_to_nodes(params) != 0)
                         usleep(POLL_INTERVAL_US);
                 GLUSTER_CLI_RETRY("volume", "set", volume, "cluster.quorum-type", "auto");
         }
-        text_format(line, sizeof(line), "network.ping-timeout: %s\n", w->ping_timeout);
+        text_format(line, sizeof(line), "network.ping-timeout: %s\n", params->ping_timeout);
         if (!strstr(info, line))
-                GLUSTER_CLI_RETRY("volume", "set", volume, "network.ping-timeout", (char *)w->ping_timeout);
+                GLUSTER_CLI_RETRY("volume", "set", volume, "network.ping-timeout",
+                                  (char *)params->ping_timeout);
         if (!strstr(info, "Status: Started"))
                 GLUSTER_CLI_RETRY("volume", "start", volume);
 }
 
-void gluster_query_brick_nodes(struct gluster_params *w)
+void gluster_query_brick_nodes(struct gluster_params *params)
 {
         static char info[GLUSTER_OUTPUT_SIZE];
 
-        if (volume_exists(w, info))
-                gluster_parse_brick_nodes(w, info);
+        if (volume_exists(params, info))
+                gluster_parse_brick_nodes(params, info);
 }
 
-void gluster_prepare_volume(struct gluster_params *w)
+void gluster_prepare_volume(struct gluster_params *params)
 {
         static char info[GLUSTER_OUTPUT_SIZE];
 
-        while (!volume_exists(w, info)) {
+        while (!volume_exists(params, info)) {
                 /* Start glusterd again if necessary, because stopping another volume may have terminated
                  * it. */
                 gluster_daemon_start();
-                if (strstr(info, "does not exist") && !gluster_rejoin_pool(w)) {
-                        if (w->self == 0)
-                                create_volume(w);
+                if (strstr(info, "does not exist") && !gluster_rejoin_pool(params)) {
+                        if (params->self == 0)
+                                create_volume(params);
                         else
                                 gluster_report_progress(
                                         "waiting for %s to create the volume; check that it is online, because no other node creates the volume",
-                                        w->name[0]);
+                                        params->name[0]);
                 }
                 usleep(POLL_INTERVAL_US);
         }
-        gluster_parse_brick_nodes(w, info);
-        gluster_refill_brick(w);
-        if (w->self == 0 && volume_exists(w, info))
-                configure_and_start_volume(w, info);
-        while (!volume_exists(w, info) || !strstr(info, "Status: Started")) {
+        gluster_parse_brick_nodes(params, info);
+        gluster_refill_brick(params);
+        if (params->self == 0 && volume_exists(params, info))
+                configure_and_start_volume(params, info);
+        while (!volume_exists(params, info) || !strstr(info, "Status: Started")) {
                 gluster_report_progress(
                         "waiting for %s to create the volume; check that it is online, because no other node creates the volume",
-                        w->name[0]);
+                        params->name[0]);
                 usleep(POLL_INTERVAL_US);
         }
 }

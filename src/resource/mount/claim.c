@@ -72,39 +72,39 @@ void claim_node_name(uint64_t key, const char *nodes, char *name, size_t size)
  * blocked on a hung disk. */
 #define EXIT_POLLS_MAX 20
 
-void claim_acquire(const struct mount_params *w)
+void claim_acquire(const struct mount_params *params)
 {
-        if (w->lease[0])
-                disk_heartbeat_acquire(w);
+        if (params->lease[0])
+                disk_heartbeat_acquire(params);
         else
-                reservation_acquire(w);
+                reservation_acquire(params);
 }
 
-enum reservation_state claim_renew(const struct mount_params *w, struct claim_renewal_state *held,
+enum reservation_state claim_renew(const struct mount_params *params, struct claim_renewal_state *held,
                                    char who[static RESERVATION_OWNER_NAME_SIZE])
 {
-        return w->lease[0] ? disk_heartbeat_renew(w, &held->heartbeat_fd, who)
-                           : reservation_maintain(w, &held->path_count, who);
+        return params->lease[0] ? disk_heartbeat_renew(params, &held->heartbeat_fd, who)
+                                : reservation_maintain(params, &held->path_count, who);
 }
 
-void claim_release(const struct mount_params *w)
+void claim_release(const struct mount_params *params)
 {
-        if (w->lease[0])
-                disk_heartbeat_release(w);
+        if (params->lease[0])
+                disk_heartbeat_release(params);
         else
-                reservation_release(w);
+                reservation_release(params);
 }
 
 /* Opens the PID file of the background process that renews the SCSI reservation or disk heartbeat. That
  * process holds a lock on the file while it runs. */
-static int open_pid_file(const struct mount_params *w)
+static int open_pid_file(const struct mount_params *params)
 {
-        return open(PATH_FORMAT("%s.keeper", w->state_path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        return open(PATH_FORMAT("%s.keeper", params->state_path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
 static int run_renewal_loop(const void *user)
 {
-        const struct mount_params *w = user;
+        const struct mount_params *params = user;
         char pid[16], who[RESERVATION_OWNER_NAME_SIZE];
         struct claim_renewal_state held = {0};
 
@@ -116,7 +116,7 @@ static int run_renewal_loop(const void *user)
         int null = open("/dev/null", O_RDWR);
         for (int fd = 0; fd < 3; fd++)
                 dup2(null, fd);
-        int lock = open_pid_file(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
+        int lock = open_pid_file(params), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
                         /* Another renewal process is running. A single failure would not prove that, because
@@ -126,20 +126,20 @@ static int run_renewal_loop(const void *user)
         }
         if (lock == -1 || ftruncate(lock, 0) == -1 || pwrite(lock, pid, (size_t)n, 0) != n)
                 return 1;
-        while (claim_renew(w, &held, who) != RESERVATION_LOST)
-                usleep(w->lease[0] ? HEARTBEAT_INTERVAL_US : RESERVATION_CHECK_US);
+        while (claim_renew(params, &held, who) != RESERVATION_LOST)
+                usleep(params->lease[0] ? HEARTBEAT_INTERVAL_US : RESERVATION_CHECK_US);
         return 0;
 }
 
-void claim_renewer_start(const struct mount_params *w)
+void claim_renewer_start(const struct mount_params *params)
 {
         fflush(NULL);
-        pid_t pid = child_fork(run_renewal_loop, w);
+        pid_t pid = child_fork(run_renewal_loop, params);
         if (pid < 0)
                 agent_fail(
                         AGENT_FAILED,
                         "cannot start the process that maintains the SCSI reservation or disk heartbeat of %s: %s",
-                        w->device, strerror(-pid));
+                        params->device, strerror(-pid));
 }
 
 static bool is_pid_file_unlocked(int lock)
@@ -150,21 +150,21 @@ static bool is_pid_file_unlocked(int lock)
         return true;
 }
 
-bool claim_renewer_is_running(const struct mount_params *w)
+bool claim_renewer_is_running(const struct mount_params *params)
 {
-        int lock = open_pid_file(w);
+        int lock = open_pid_file(params);
 
         if (lock == -1)
-                agent_fail(AGENT_FAILED, "cannot open %s.keeper: %s", w->state_path, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot open %s.keeper: %s", params->state_path, strerror(errno));
         bool runs = !is_pid_file_unlocked(lock);
         close(lock);
         return runs;
 }
 
-void claim_renewer_stop(const struct mount_params *w)
+void claim_renewer_stop(const struct mount_params *params)
 {
         char text[16];
-        int lock = open_pid_file(w);
+        int lock = open_pid_file(params);
 
         for (int i = 0; i < EXIT_POLLS_MAX && !is_pid_file_unlocked(lock); i++) {
                 ssize_t n = pread(lock, text, sizeof(text) - 1, 0);

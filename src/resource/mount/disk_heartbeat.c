@@ -43,9 +43,9 @@ static uint8_t *alloc_aligned_block(size_t size)
         return block;
 }
 
-static int open_partition(const struct mount_params *w, int flags)
+static int open_partition(const struct mount_params *params, int flags)
 {
-        return open(w->lease, O_RDWR | O_DIRECT | O_CLOEXEC | flags);
+        return open(params->lease, O_RDWR | O_DIRECT | O_CLOEXEC | flags);
 }
 
 static enum read_result read_heartbeat(int fd, struct heartbeat_record *ret_sign)
@@ -92,64 +92,65 @@ static int write_heartbeat(int fd, struct heartbeat_record sign)
 }
 
 static void __attribute__((noreturn))
-fail_mounted_elsewhere(const struct mount_params *w, const struct heartbeat_record *by, const char *why)
+fail_mounted_elsewhere(const struct mount_params *params, const struct heartbeat_record *by, const char *why)
 {
         char who[RESERVATION_OWNER_NAME_SIZE];
 
-        if (claim_classify(w->claim, by->claim) == CLAIM_FOREIGN)
+        if (claim_classify(params->claim, by->claim) == CLAIM_FOREIGN)
                 text_copy(who, sizeof(who), "a machine outside this cluster");
         else
-                claim_node_name(by->claim, w->nodes, who, sizeof(who));
-        agent_fail(AGENT_FAILED, "%s is mounted by %s, %s", w->device, who, why);
+                claim_node_name(by->claim, params->nodes, who, sizeof(who));
+        agent_fail(AGENT_FAILED, "%s is mounted by %s, %s", params->device, who, why);
 }
 
-static struct heartbeat_record read_heartbeat_or_fail(const struct mount_params *w, int fd)
+static struct heartbeat_record read_heartbeat_or_fail(const struct mount_params *params, int fd)
 {
         struct heartbeat_record sign;
         enum read_result found = read_heartbeat(fd, &sign);
 
         if (found == READ_ERROR)
-                agent_fail(AGENT_FAILED, "cannot read the disk heartbeat partition %s: %s", w->lease,
+                agent_fail(AGENT_FAILED, "cannot read the disk heartbeat partition %s: %s", params->lease,
                            strerror(errno));
         if (found == READ_OTHER_DATA && !mount_is_device_blank(fd))
                 agent_fail(AGENT_INVALID_ARGUMENTS,
                            "the disk heartbeat partition %s (setting 'lease') is not empty; it must be a "
                            "dedicated partition of at least 1 MB. To erase the partition, run 'blkdiscard -z "
                            "%s'",
-                           w->lease, w->lease);
+                           params->lease, params->lease);
         return sign;
 }
 
-void disk_heartbeat_acquire(const struct mount_params *w)
+void disk_heartbeat_acquire(const struct mount_params *params)
 {
-        int fd = open_partition(w, O_SYNC);
+        int fd = open_partition(params, O_SYNC);
 
         if (fd == -1)
-                agent_fail(AGENT_FAILED, "cannot open the disk heartbeat partition %s: %s", w->lease,
+                agent_fail(AGENT_FAILED, "cannot open the disk heartbeat partition %s: %s", params->lease,
                            strerror(errno));
-        struct heartbeat_record before = read_heartbeat_or_fail(w, fd), now = before;
-        if (before.claim && before.claim != w->claim && claim_classify(w->claim, before.claim) == CLAIM_NEWER)
+        struct heartbeat_record before = read_heartbeat_or_fail(params, fd), now = before;
+        if (before.claim && before.claim != params->claim &&
+            claim_classify(params->claim, before.claim) == CLAIM_NEWER)
                 fail_mounted_elsewhere(
-                        w, &before,
+                        params, &before,
                         "which was assigned the group more recently than this node. If that claim is left over from before the cluster was reinitialized, erase the disk heartbeat partition (setting 'lease') with 'blkdiscard -z'");
-        for (int i = 0; before.claim && before.claim != w->claim && i < HEARTBEAT_TIMEOUT_US;
+        for (int i = 0; before.claim && before.claim != params->claim && i < HEARTBEAT_TIMEOUT_US;
              i += COLLISION_WAIT_US) {
                 usleep(COLLISION_WAIT_US);
-                now = read_heartbeat_or_fail(w, fd);
+                now = read_heartbeat_or_fail(params, fd);
                 if (now.claim && (now.claim != before.claim || now.count != before.count))
                         fail_mounted_elsewhere(
-                                w, &now,
+                                params, &now,
                                 "which is still writing its disk heartbeat; unmount the file system on that machine first");
         }
-        int error = write_heartbeat(fd, (struct heartbeat_record){w->claim, now.count + 1});
+        int error = write_heartbeat(fd, (struct heartbeat_record){params->claim, now.count + 1});
         if (error)
-                agent_fail(AGENT_FAILED, "cannot write to the disk heartbeat partition %s: %s", w->lease,
+                agent_fail(AGENT_FAILED, "cannot write to the disk heartbeat partition %s: %s", params->lease,
                            strerror(-error));
         usleep(COLLISION_WAIT_US);
-        now = read_heartbeat_or_fail(w, fd);
-        if (now.claim != w->claim)
+        now = read_heartbeat_or_fail(params, fd);
+        if (now.claim != params->claim)
                 fail_mounted_elsewhere(
-                        w, &now,
+                        params, &now,
                         "which claimed the disk heartbeat partition at the same time as this node. Check that only one cluster uses this disk");
         close(fd);
 }
@@ -157,23 +158,23 @@ void disk_heartbeat_acquire(const struct mount_params *w)
 /* Writes the next heartbeat, unless another machine has claimed the partition. The write does not use O_SYNC.
  * Other machines see the heartbeat as soon as it is in the disk's cache, and waiting for a flush on a busy
  * disk would look like missed heartbeats. */
-enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *device,
+enum reservation_state disk_heartbeat_renew(const struct mount_params *params, int *device,
                                             char who[static RESERVATION_OWNER_NAME_SIZE])
 {
         struct heartbeat_record sign;
 
         if (*device <= 0)
-                *device = open_partition(w, 0);
+                *device = open_partition(params, 0);
         enum read_result found = read_heartbeat(*device, &sign);
-        if (found == READ_HEARTBEAT && sign.claim != w->claim) {
-                claim_node_name(sign.claim, w->nodes, who, RESERVATION_OWNER_NAME_SIZE);
+        if (found == READ_HEARTBEAT && sign.claim != params->claim) {
+                claim_node_name(sign.claim, params->nodes, who, RESERVATION_OWNER_NAME_SIZE);
                 return RESERVATION_LOST;
         }
         /* If the partition holds data that is not a heartbeat, it may have been put to another use, so do not
          * overwrite it. */
         bool foreign = found == READ_OTHER_DATA && !mount_is_device_blank(*device);
         if (found != READ_ERROR && !foreign &&
-            write_heartbeat(*device, (struct heartbeat_record){w->claim, sign.count + 1}) == 0)
+            write_heartbeat(*device, (struct heartbeat_record){params->claim, sign.count + 1}) == 0)
                 return RESERVATION_OURS;
         if (*device > 0)
                 close(*device);
@@ -183,12 +184,12 @@ enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *d
         return RESERVATION_UNKNOWN;
 }
 
-void disk_heartbeat_release(const struct mount_params *w)
+void disk_heartbeat_release(const struct mount_params *params)
 {
         struct heartbeat_record sign;
-        int fd = open_partition(w, 0);
+        int fd = open_partition(params, 0);
 
-        if (fd != -1 && read_heartbeat(fd, &sign) == READ_HEARTBEAT && sign.claim == w->claim)
+        if (fd != -1 && read_heartbeat(fd, &sign) == READ_HEARTBEAT && sign.claim == params->claim)
                 (void)write_heartbeat(fd, (struct heartbeat_record){.count = sign.count + 1});
         if (fd != -1)
                 close(fd);

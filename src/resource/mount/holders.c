@@ -119,7 +119,7 @@ static const struct mount_subtree *get_process_mount_subtree(pid_t pid, dev_t de
         return &last;
 }
 
-static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *v)
+static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *subtree)
 {
         char text[1024];
         bool found = false;
@@ -132,25 +132,25 @@ static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *v)
                         continue;
                 text[n] = '\0';
                 const char *id = strstr(text, "mnt_id:");
-                found = id && subtree_has_mount_id(v, atoi(id + strlen("mnt_id:")));
+                found = id && subtree_has_mount_id(subtree, atoi(id + strlen("mnt_id:")));
         }
         return found;
 }
 
-/* Returns true if the file `path` on `device` lies in one of the mounts of `v`. The device number alone is
- * not enough. A mount in `v` may be a bind mount of /usr, for example, and processes that use /usr by its
+/* Returns true if the file `path` on `device` lies in one of the mounts of `subtree`. The device number alone is
+ * not enough. A mount in `subtree` may be a bind mount of /usr, for example, and processes that use /usr by its
  * normal path do not keep that mount busy. */
-static bool is_in_submount(const struct mount_subtree *v, dev_t device, const char *path)
+static bool is_in_submount(const struct mount_subtree *subtree, dev_t device, const char *path)
 {
-        for (size_t i = 0; v && i < v->count; i++)
-                if (v->entry[i]->device == device && path_is_within(path, v->entry[i]->point))
+        for (size_t i = 0; subtree && i < subtree->count; i++)
+                if (subtree->entry[i]->device == device && path_is_within(path, subtree->entry[i]->point))
                         return true;
         return false;
 }
 
 /* Returns true if the process has a memory-mapped file, such as its executable or a library, on `device` or
- * in one of the mounts of `v`. `v` may be NULL. */
-static bool has_mapped_file_on_device(pid_t pid, dev_t device, const struct mount_subtree *v)
+ * in one of the mounts of `subtree`. `subtree` may be NULL. */
+static bool has_mapped_file_on_device(pid_t pid, dev_t device, const struct mount_subtree *subtree)
 {
         char line[PATH_MAX + 128];
         unsigned major, minor;
@@ -160,13 +160,13 @@ static bool has_mapped_file_on_device(pid_t pid, dev_t device, const struct moun
         while (maps && !found && fgets(line, sizeof(line), maps))
                 found = sscanf(line, "%*s %*s %*s %x:%x", &major, &minor) == 2 &&
                         (makedev(major, minor) == device ||
-                         is_in_submount(v, makedev(major, minor), line + strcspn(line, "/")));
+                         is_in_submount(subtree, makedev(major, minor), line + strcspn(line, "/")));
         return found;
 }
 
-/* Returns true if the process's "cwd" or "root" is on one of the mounts in `v`. The path is compared first,
+/* Returns true if the process's "cwd" or "root" is on one of the mounts in `subtree`. The path is compared first,
  * so that directories elsewhere are not accessed, which might hang. */
-static bool has_cwd_or_root_in_mounts(pid_t pid, const char *which, const struct mount_subtree *v)
+static bool has_cwd_or_root_in_mounts(pid_t pid, const char *which, const struct mount_subtree *subtree)
 {
         char path[PROC_PATH_SIZE], target[PATH_MAX];
         struct statx st;
@@ -176,9 +176,9 @@ static bool has_cwd_or_root_in_mounts(pid_t pid, const char *which, const struct
         if (n <= 0)
                 return false;
         target[n] = '\0';
-        return subtree_has_path(v, target) &&
+        return subtree_has_path(subtree, target) &&
                statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 &&
-               (!(st.stx_mask & STATX_MNT_ID) || subtree_has_mount_id(v, (int)st.stx_mnt_id));
+               (!(st.stx_mask & STATX_MNT_ID) || subtree_has_mount_id(subtree, (int)st.stx_mnt_id));
 }
 
 static bool is_on_device(const struct statx *file, const void *device)
@@ -188,20 +188,21 @@ static bool is_on_device(const struct statx *file, const void *device)
 
 static bool is_in_subtree(const struct statx *file, const void *view)
 {
-        const struct mount_subtree *v = view;
+        const struct mount_subtree *subtree = view;
 
-        return file->stx_mask & STATX_MNT_ID ? subtree_has_mount_id(v, (int)file->stx_mnt_id)
-                                             : is_on_device(file, &v->device);
+        return file->stx_mask & STATX_MNT_ID ? subtree_has_mount_id(subtree, (int)file->stx_mnt_id)
+                                             : is_on_device(file, &subtree->device);
 }
 
 static bool uses_file_system(pid_t pid, dev_t device)
 {
-        const struct mount_subtree *v = get_process_mount_subtree(pid, device);
+        const struct mount_subtree *subtree = get_process_mount_subtree(pid, device);
 
-        return v->count > 0 &&
-               (has_open_file_in_mounts(pid, v) || has_cwd_or_root_in_mounts(pid, "cwd", v) ||
-                has_cwd_or_root_in_mounts(pid, "root", v) || has_mapped_file_on_device(pid, device, v) ||
-                unix_sockets_any_match(pid, is_in_subtree, v));
+        return subtree->count > 0 &&
+               (has_open_file_in_mounts(pid, subtree) || has_cwd_or_root_in_mounts(pid, "cwd", subtree) ||
+                has_cwd_or_root_in_mounts(pid, "root", subtree) ||
+                has_mapped_file_on_device(pid, device, subtree) ||
+                unix_sockets_any_match(pid, is_in_subtree, subtree));
 }
 
 /* Returns true if the process has the block device open. A virtual machine uses a loop device in this way,
@@ -332,9 +333,10 @@ static int enter_and_unmount(const void *user)
         return -subtree_unmount_one(mounts->subtree, failed);
 }
 
-static int unmount_in_child(int namespace, int root, const struct mount_subtree *v)
+static int unmount_in_child(int namespace, int root, const struct mount_subtree *subtree)
 {
-        int status = child_wait(child_fork(enter_and_unmount, &(struct foreign_mounts){namespace, root, v}));
+        int status =
+                child_wait(child_fork(enter_and_unmount, &(struct foreign_mounts){namespace, root, subtree}));
 
         return status >= 0 && WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
 }
@@ -346,10 +348,10 @@ int holders_unmount_in_namespace(const struct holder_process *h, dev_t device)
         int error = namespace == -1 || root == -1 ? -EIO : 0;
         for (size_t done = 0; !error; done++) {
                 cached_namespace = 0;
-                const struct mount_subtree *v = get_process_mount_subtree(h->pid, device);
-                if (v->count == 0)
+                const struct mount_subtree *subtree = get_process_mount_subtree(h->pid, device);
+                if (subtree->count == 0)
                         return done > 0 ? 0 : -ENOENT;
-                error = unmount_in_child(namespace, root, v);
+                error = unmount_in_child(namespace, root, subtree);
         }
         return error;
 }

@@ -83,76 +83,76 @@ static dev_t find_underlying_disk(dev_t number)
         return disk;
 }
 
-void layers_resolve_mount_source(struct mount_params *w)
+void layers_resolve_mount_source(struct mount_params *params)
 {
         static char source[sizeof("/dev/mapper/") + NAME_MAX];
         char name[NAME_MAX];
         dev_t above;
 
-        for (size_t i = 0; !is_haven_luks_mapping(w->device_number) &&
-                           (above = layers_adjacent_device(w->device_number, "holders", i));
+        for (size_t i = 0; !is_haven_luks_mapping(params->device_number) &&
+                           (above = layers_adjacent_device(params->device_number, "holders", i));
              i++)
                 if (is_haven_luks_mapping(above))
-                        w->device_number = above;
-        w->source = w->device;
-        if (!is_haven_luks_mapping(w->device_number))
+                        params->device_number = above;
+        params->source = params->device;
+        if (!is_haven_luks_mapping(params->device_number))
                 return;
-        text_format(source, sizeof(source), "/dev/mapper/%s", layers_dm_name(w->device_number, name));
-        w->source = source;
+        text_format(source, sizeof(source), "/dev/mapper/%s", layers_dm_name(params->device_number, name));
+        params->source = source;
 }
 
-static void read_device_number(struct mount_params *w)
+static void read_device_number(struct mount_params *params)
 {
         struct stat st;
 
-        if (stat(w->device, &st) == -1 || !S_ISBLK(st.st_mode))
+        if (stat(params->device, &st) == -1 || !S_ISBLK(st.st_mode))
                 agent_fail(
                         AGENT_FAILED,
                         "%s does not exist, although LVM has activated the volume; check that udev is running, or run 'vgmknodes'",
-                        w->device);
-        w->device_number = st.st_rdev;
+                        params->device);
+        params->device_number = st.st_rdev;
 }
 
-void layers_open_lvm_and_luks(struct mount_params *w, const struct logical_volume *v)
+void layers_open_lvm_and_luks(struct mount_params *params, const struct logical_volume *v)
 {
         char name[NAME_MAX];
 
         if (v->name[0]) {
-                logical_volume_activate(w, v);
-                read_device_number(w);
-                mount_state_set_mounted(w);
+                logical_volume_activate(params, v);
+                read_device_number(params);
+                mount_state_set_mounted(params);
         }
-        if (!luks_is_configured(w))
+        if (!luks_is_configured(params))
                 return;
-        text_format(name, sizeof(name), LUKS_NAME_PREFIX "%u-%u", major(w->device_number),
-                    minor(w->device_number));
-        luks_open(w, name);
-        layers_resolve_mount_source(w);
-        mount_state_set_mounted(w);
+        text_format(name, sizeof(name), LUKS_NAME_PREFIX "%u-%u", major(params->device_number),
+                    minor(params->device_number));
+        luks_open(params, name);
+        layers_resolve_mount_source(params);
+        mount_state_set_mounted(params);
 }
 
-void layers_close_luks_and_lvm(struct mount_params *w)
+void layers_close_luks_and_lvm(struct mount_params *params)
 {
         char name[NAME_MAX], message[MOUNT_PROGRAM_OUTPUT_SIZE];
 
-        if (is_haven_luks_mapping(w->device_number)) {
-                dev_t under = layers_adjacent_device(w->device_number, "slaves", 0);
-                if (!luks_close(layers_dm_name(w->device_number, name), message))
+        if (is_haven_luks_mapping(params->device_number)) {
+                dev_t under = layers_adjacent_device(params->device_number, "slaves", 0);
+                if (!luks_close(layers_dm_name(params->device_number, name), message))
                         agent_fail(AGENT_FAILED,
                                    "cannot close the encrypted device %s (%s), which is still in use: %s",
-                                   w->device, w->source, message);
-                w->device_number = under;
-                w->source = w->device;
-                mount_state_set_mounted(w);
+                                   params->device, params->source, message);
+                params->device_number = under;
+                params->source = params->device;
+                mount_state_set_mounted(params);
         }
-        if (layers_is_logical_volume(w->device_number) && config_lvm_prefix_length(w->device)) {
-                dev_t under = find_underlying_disk(w->device_number);
-                if (!logical_volume_deactivate(layers_dm_name(w->device_number, name), message))
+        if (layers_is_logical_volume(params->device_number) && config_lvm_prefix_length(params->device)) {
+                dev_t under = find_underlying_disk(params->device_number);
+                if (!logical_volume_deactivate(layers_dm_name(params->device_number, name), message))
                         agent_log_event(
                                 "cannot deactivate the logical volume %s, which stays active on this node: %s",
-                                w->device, message);
-                w->device_number = under;
-                mount_state_set_mounted(w);
+                                params->device, message);
+                params->device_number = under;
+                mount_state_set_mounted(params);
         }
 }
 
@@ -212,15 +212,15 @@ static bool is_in_crypttab(const char *name)
         return is;
 }
 
-void layers_close_crypttab_mapping(const struct mount_params *w)
+void layers_close_crypttab_mapping(const struct mount_params *params)
 {
         char name[NAME_MAX], message[MOUNT_PROGRAM_OUTPUT_SIZE];
-        dev_t above = w->device_number ? layers_adjacent_device(w->device_number, "holders", 0) : 0;
+        dev_t above = params->device_number ? layers_adjacent_device(params->device_number, "holders", 0) : 0;
 
         if (!above || !has_dm_uuid_prefix("CRYPT-", above) || !is_in_crypttab(layers_dm_name(above, name)) ||
             !luks_close(name, message))
                 return;
         agent_log_event(
                 "%s was opened as /dev/mapper/%s at boot; haven has closed it, because it must be open only on the active node. Remove the entry %s from " CRYPTTAB_PATH,
-                w->device, name, name);
+                params->device, name, name);
 }

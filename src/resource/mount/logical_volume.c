@@ -107,7 +107,7 @@ dev_t logical_volume_get_disk(const struct logical_volume *v)
 /* Changes the LVM system ID of the volume group to this node, so that LVM lets this node activate the volume.
  * Taking it from another node is safe, because the cluster has assigned the haven group, and with it the
  * volume, to this node. */
-static void take_over_volume_group(const struct mount_params *w, const struct logical_volume *v)
+static void take_over_volume_group(const struct mount_params *params, const struct logical_volume *v)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE], group[VOLUME_NAME_SIZE], before[VOLUME_NAME_SIZE + 32],
                 own[VOLUME_NAME_SIZE] = "";
@@ -127,7 +127,7 @@ static void take_over_volume_group(const struct mount_params *w, const struct lo
                         "volume group %s has the system ID %s, but this node has none; "
                         "set system_id_source = \"uname\" in the global section of /etc/lvm/lvm.conf on all nodes",
                         group, v->system_id);
-        if (!mount_list_has_host(w->nodes, v->system_id))
+        if (!mount_list_has_host(params->nodes, v->system_id))
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "volume group %s has the system ID %s, which does not match any node of this cluster; change the system ID with 'vgchange --systemid'",
@@ -139,26 +139,27 @@ static void take_over_volume_group(const struct mount_params *w, const struct lo
         agent_log_event("took over volume group %s from %s", group, v->system_id);
 }
 
-void logical_volume_activate(const struct mount_params *w, const struct logical_volume *v)
+void logical_volume_activate(const struct mount_params *params, const struct logical_volume *v)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *activate[] = {LVM_PATH, "lvchange", "-ay", "-K", (char *)v->name, NULL};
         char *again[] = {LVM_PATH, "lvchange", "--refresh", (char *)v->name, NULL};
         char *make_names[] = {LVM_PATH, "vgmknodes", NULL};
-        bool was_active = access(w->device, F_OK) == 0;
+        bool was_active = access(params->device, F_OK) == 0;
 
         if (v->system_id[0])
-                take_over_volume_group(w, v);
+                take_over_volume_group(params, v);
         if (mount_run_program(activate, message) != 0)
-                agent_fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", w->device, message);
+                agent_fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", params->device,
+                           message);
         /* Refresh an already active volume, even if it is in use, because another node may have changed its
          * layout. */
         if (was_active && mount_run_program(again, message) != 0)
                 agent_fail(
                         AGENT_FAILED,
                         "cannot refresh the already active logical volume %s with 'lvchange --refresh': %s",
-                        w->device, message);
-        if (access(w->device, F_OK) == -1) /* Without udev, nothing else creates the device node. */
+                        params->device, message);
+        if (access(params->device, F_OK) == -1) /* Without udev, nothing else creates the device node. */
                 (void)mount_run_program(make_names, message);
 }
 

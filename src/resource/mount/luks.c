@@ -37,22 +37,22 @@ struct key_test {
         char output[MOUNT_PROGRAM_OUTPUT_SIZE];
 };
 
-bool luks_is_configured(const struct mount_params *w)
+bool luks_is_configured(const struct mount_params *params)
 {
-        return w->key[0] || w->key_command[0];
+        return params->key[0] || params->key_command[0];
 }
 
 /* Starts `key-command` with its output connected to a pipe that only cryptsetup reads. Returns the read end,
  * or 0 if the key is in a file. */
-static int start_key_command(const struct mount_params *w, pid_t *ret_pid)
+static int start_key_command(const struct mount_params *params, pid_t *ret_pid)
 {
         char words[4096], *rest = words, *argv[ARGUMENTS_MAX + 1] = {0};
         int key[2];
 
         *ret_pid = -1;
-        if (!w->key_command[0])
+        if (!params->key_command[0])
                 return 0;
-        text_copy(words, sizeof(words), w->key_command);
+        text_copy(words, sizeof(words), params->key_command);
         for (size_t n = 0; rest && n < ARGUMENTS_MAX; n++)
                 argv[n] = strsep(&rest, "\n");
         *ret_pid = pipe2(key, O_CLOEXEC) == -1
@@ -68,58 +68,58 @@ static int start_key_command(const struct mount_params *w, pid_t *ret_pid)
         return key[0];
 }
 
-static void wait_for_key_command(const struct mount_params *w, pid_t pid)
+static void wait_for_key_command(const struct mount_params *params, pid_t pid)
 {
         int status = child_wait(pid);
 
         if (status > 0)
                 agent_fail(AGENT_FAILED,
                            "cannot get the key for %s: the program set in 'key-command' ended with %s %d",
-                           w->device, WIFEXITED(status) ? "exit status" : "signal",
+                           params->device, WIFEXITED(status) ? "exit status" : "signal",
                            WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 }
 
-void luks_open(const struct mount_params *w, const char *name)
+void luks_open(const struct mount_params *params, const char *name)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *argv[] = {CRYPTSETUP_PATH,
                         "open",
                         "--type",
                         "luks",
-                        (char *)w->device,
+                        (char *)params->device,
                         (char *)name,
-                        w->key[0] ? "--key-file" : NULL,
-                        (char *)w->key,
+                        params->key[0] ? "--key-file" : NULL,
+                        (char *)params->key,
                         NULL};
         pid_t pid;
 
         if (access(CRYPTSETUP_PATH, X_OK) == -1)
                 agent_fail(AGENT_NOT_INSTALLED, "%s is not installed; install the package cryptsetup-bin",
                            CRYPTSETUP_PATH);
-        int key = start_key_command(w, &pid);
+        int key = start_key_command(params, &pid);
         int status = mount_run_with_input(argv, key, message);
         if (key)
                 close(key);
         if (status == 0)
                 return;
-        wait_for_key_command(w, pid);
+        wait_for_key_command(params, pid);
         agent_fail(status == EXIT_WRONG_KEY ? AGENT_INVALID_ARGUMENTS : AGENT_FAILED,
-                   "cannot open the encrypted device %s: %s", w->device,
+                   "cannot open the encrypted device %s: %s", params->device,
                    message[0] ? message : "cryptsetup printed no error message");
 }
 
 /* Limits the impact of the key test that follows, because deriving a key can take seconds and a gigabyte of
  * memory. Lowers this process's priority, makes it the first to be killed if memory runs out, and takes a
  * lock so that the node runs only one test at a time. Returns the descriptor of the lock, or -1. */
-static int begin_key_test(const struct mount_params *w)
+static int begin_key_test(const struct mount_params *params)
 {
         char path[PATH_MAX];
-        const char *slash = strrchr(w->state_path, '/');
+        const char *slash = strrchr(params->state_path, '/');
 
         (void)file_write_value("/proc/self/oom_score_adj", "1000");
         setpriority(PRIO_PROCESS, 0, KEY_TEST_NICE_LEVEL);
-        text_format(path, sizeof(path), "%.*skey-test.lock", slash ? (int)(slash + 1 - w->state_path) : 0,
-                    w->state_path);
+        text_format(path, sizeof(path), "%.*skey-test.lock",
+                    slash ? (int)(slash + 1 - params->state_path) : 0, params->state_path);
         int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         while (fd != -1 && flock(fd, LOCK_EX) == -1 && errno == EINTR)
                 ;
@@ -129,7 +129,7 @@ static int begin_key_test(const struct mount_params *w)
 /* Tests whether the key file unlocks the device, without creating a decrypted mapping. --disable-locks keeps
  * cryptsetup from repairing a damaged header, so the test never writes to a device that another node may be
  * using. */
-static void run_key_test(const struct mount_params *w, struct key_test *test)
+static void run_key_test(const struct mount_params *params, struct key_test *test)
 {
         char *argv[] = {CRYPTSETUP_PATH,
                         "open",
@@ -138,10 +138,10 @@ static void run_key_test(const struct mount_params *w, struct key_test *test)
                         "--test-passphrase",
                         "--disable-locks",
                         "--key-file",
-                        (char *)w->key,
-                        (char *)w->device,
+                        (char *)params->key,
+                        (char *)params->device,
                         NULL};
-        int lock = begin_key_test(w);
+        int lock = begin_key_test(params);
 
         test->status = mount_run_program(argv, test->output);
         test->time_s = time(NULL);
@@ -161,7 +161,7 @@ static bool is_cached_test_valid(const struct key_test *last, const struct key_t
                 (age_s >= 0 && age_s < RETEST_DELAY_S));
 }
 
-bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
+bool luks_test_key(const struct mount_params *params, const uint8_t header[static LUKS_HEADER_SIZE],
                    char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         char path[PATH_MAX];
@@ -170,7 +170,7 @@ bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUK
 
         /* Skip the test if the key file or cryptsetup is missing, because haven-core reports that itself.
          * Also skip it if the key comes from a pipe or a socket, because reading could consume the key. */
-        if (stat(w->key, &st) == -1 || !S_ISREG(st.st_mode) || access(CRYPTSETUP_PATH, X_OK) == -1)
+        if (stat(params->key, &st) == -1 || !S_ISREG(st.st_mode) || access(CRYPTSETUP_PATH, X_OK) == -1)
                 return true;
         struct key_test test = {.input = {.device = st.st_dev,
                                           .inode = st.st_ino,
@@ -178,12 +178,12 @@ bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUK
                                           .changed_s = (uint64_t)st.st_ctim.tv_sec,
                                           .changed_ns = (uint64_t)st.st_ctim.tv_nsec}};
         memcpy(test.input.header, header, LUKS_HEADER_SIZE);
-        text_format(path, sizeof(path), "%s.key-test", w->state_path);
+        text_format(path, sizeof(path), "%s.key-test", params->state_path);
         if (file_read(path, &last, sizeof(last)) == (ssize_t)sizeof(last) &&
             is_cached_test_valid(&last, &test)) {
                 test = last;
         } else {
-                run_key_test(w, &test);
+                run_key_test(params, &test);
                 /* If the result cannot be cached, the test is simply repeated next time. */
                 (void)file_replace(path, &test, sizeof(test), 0600);
         }

@@ -78,17 +78,17 @@ int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_PROGRA
 
 static int state_fd = -1;
 
-static void lock_state_file(const struct mount_params *w)
+static void lock_state_file(const struct mount_params *params)
 {
-        state_fd = open(w->state_path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        state_fd = open(params->state_path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         if (state_fd == -1)
-                agent_fail(AGENT_FAILED, "cannot write %s: %s", w->state_path, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot write %s: %s", params->state_path, strerror(errno));
         if (flock(state_fd, LOCK_EX | LOCK_NB) == 0)
                 return;
         fprintf(stderr, "waiting for an earlier mount or unmount to finish in the kernel\n");
         while (flock(state_fd, LOCK_EX) == -1)
                 if (errno != EINTR)
-                        agent_fail(AGENT_FAILED, "cannot lock %s: %s", w->state_path, strerror(errno));
+                        agent_fail(AGENT_FAILED, "cannot lock %s: %s", params->state_path, strerror(errno));
 }
 
 /* Writes the new content first and truncates the file afterwards, so that haven-core never reads an empty
@@ -104,12 +104,13 @@ void mount_state_write(const char *text)
                         strerror(errno));
 }
 
-void mount_state_set_mounted(const struct mount_params *w)
+void mount_state_set_mounted(const struct mount_params *params)
 {
         char text[STATE_TEXT_SIZE], identity[NAME_MAX];
 
-        snprintf(text, sizeof(text), "%u:%u %" PRIx64 " %s\n", major(w->device_number),
-                 minor(w->device_number), w->claim, layers_dm_uuid(w->device_number, identity));
+        snprintf(text, sizeof(text), "%u:%u %" PRIx64 " %s\n", major(params->device_number),
+                 minor(params->device_number), params->claim,
+                 layers_dm_uuid(params->device_number, identity));
         mount_state_write(text);
 }
 
@@ -147,16 +148,17 @@ static bool is_state_file_of_same_group(const char *own, const char *other)
                strcmp(own, other) != 0;
 }
 
-uint64_t mount_state_find_shared_disk_key(const struct mount_params *w)
+uint64_t mount_state_find_shared_disk_key(const struct mount_params *params)
 {
         char directory[PATH_MAX], text[STATE_TEXT_SIZE], path[PATH_MAX];
-        const char *slash = strrchr(w->state_path, '/');
+        const char *slash = strrchr(params->state_path, '/');
         uint64_t found = 0;
         struct dirent *e;
 
-        text_format(directory, sizeof(directory), "%.*s", slash ? (int)(slash - w->state_path) : 0,
-                    w->state_path);
-        DIR *d = slash && w->claim && !w->lease[0] && w->device_number ? opendir(directory) : NULL;
+        text_format(directory, sizeof(directory), "%.*s", slash ? (int)(slash - params->state_path) : 0,
+                    params->state_path);
+        DIR *d = slash && params->claim && !params->lease[0] && params->device_number ? opendir(directory)
+                                                                                      : NULL;
         while (d && !found && (e = readdir(d))) {
                 if (!is_state_file_of_same_group(slash + 1, e->d_name))
                         continue;
@@ -165,7 +167,8 @@ uint64_t mount_state_find_shared_disk_key(const struct mount_params *w)
                 other.device_number =
                         parse_state_file(text, file_read(path, text, sizeof(text) - 1), &other.claim);
                 if (other.device_number && other.claim &&
-                    reservation_is_shared_by_devices(w->device_number, other.device_number, other.claim) &&
+                    reservation_is_shared_by_devices(params->device_number, other.device_number,
+                                                     other.claim) &&
                     !mount_is_disk_unused(&other))
                         found = other.claim;
         }
@@ -178,15 +181,15 @@ uint64_t mount_state_find_shared_disk_key(const struct mount_params *w)
 
 /* Reads from the disk with O_DIRECT, so that a missing disk is detected before an application loses a
  * write. */
-static void check_disk_readable(const struct mount_params *w)
+static void check_disk_readable(const struct mount_params *params)
 {
         void *block = aligned_alloc(IO_BLOCK_SIZE, IO_BLOCK_SIZE);
-        int fd = open(w->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        int fd = open(params->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
-                agent_fail(AGENT_FAILED, "cannot open %s: %s", w->device, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot open %s: %s", params->device, strerror(errno));
         if (pread(fd, block, IO_BLOCK_SIZE, 0) != IO_BLOCK_SIZE)
-                agent_fail(AGENT_FAILED, "cannot read %s: %s", w->device, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot read %s: %s", params->device, strerror(errno));
         close(fd);
         free(block);
 }
@@ -195,33 +198,34 @@ static void check_disk_readable(const struct mount_params *w)
  * another node has taken it. Uses the key that was recorded at mount time, because the settings may have
  * changed since. Also restarts the background process that renews the reservation or heartbeat, if it is not
  * running. */
-static enum reservation_state check_reservation(struct mount_params *w)
+static enum reservation_state check_reservation(struct mount_params *params)
 {
         char text[STATE_TEXT_SIZE], who[RESERVATION_OWNER_NAME_SIZE];
         struct claim_renewal_state held = {0};
-        dev_t device = parse_state_file(text, file_read(w->state_path, text, sizeof(text) - 1), &w->claim);
+        dev_t device =
+                parse_state_file(text, file_read(params->state_path, text, sizeof(text) - 1), &params->claim);
 
-        if (!device || !w->claim)
+        if (!device || !params->claim)
                 return RESERVATION_OURS;
-        w->device_number = device;
-        enum reservation_state state = claim_renew(w, &held, who);
+        params->device_number = device;
+        enum reservation_state state = claim_renew(params, &held, who);
         if (state == RESERVATION_LOST)
                 agent_fail(AGENT_FAILED,
-                           "%s was taken over by %s; this node must no longer write to the disk", w->device,
-                           who);
-        if (!claim_renewer_is_running(w))
-                claim_renewer_start(w);
+                           "%s was taken over by %s; this node must no longer write to the disk",
+                           params->device, who);
+        if (!claim_renewer_is_running(params))
+                claim_renewer_start(params);
         return state;
 }
 
 /* Reports ext4 errors as a degraded state. With errors=continue, which is the default, the kernel keeps using
  * a file system in which it has found errors. */
-static void check_ext4_errors(const struct mount_params *w)
+static void check_ext4_errors(const struct mount_params *params)
 {
         char path[PATH_MAX], device[PATH_MAX];
 
-        text_format(path, sizeof(path), "/sys/dev/block/%u:%u", major(w->device_number),
-                    minor(w->device_number));
+        text_format(path, sizeof(path), "/sys/dev/block/%u:%u", major(params->device_number),
+                    minor(params->device_number));
         if (!realpath(path, device))
                 return;
         text_format(path, sizeof(path), "/sys/fs/ext4/%s/errors_count", strrchr(device, '/') + 1);
@@ -231,89 +235,89 @@ static void check_ext4_errors(const struct mount_params *w)
                         "filesystem-errors",
                         "the kernel has found file system errors on %s (count: %lld, see dmesg); haven "
                         "will run e2fsck before it next mounts the file system",
-                        w->directory, count);
+                        params->directory, count);
 }
 
 /* Ends the monitor action for a file system that is not in the mount table. Normally exits with "not
  * running". If the device is still in use, exits with a failure instead: after `umount -l`, processes with
  * open files can keep writing, so no other node may mount the file system yet. */
-static void __attribute__((noreturn)) exit_not_mounted(const struct mount_params *w)
+static void __attribute__((noreturn)) exit_not_mounted(const struct mount_params *params)
 {
         char text[STATE_TEXT_SIZE];
         uint64_t claim;
         static struct holder_process list[HOLDER_PROCESSES_MAX];
-        bool recorded = parse_state_file(text, file_read(w->state_path, text, sizeof(text) - 1), &claim);
+        bool recorded = parse_state_file(text, file_read(params->state_path, text, sizeof(text) - 1), &claim);
 
         /* A busy disk counts as a failure only if haven has recorded a mount of it, or if a process or mount
          * namespace is found that uses it. Otherwise the disk may be busy for a harmless reason, for example
          * as a path of a multipath device. */
-        if (w->device_number && !mount_is_disk_unused(w) &&
-            (recorded || holders_find_after_lazy_unmount(w->device_number, list) > 0 ||
-             holders_find_in_other_namespaces(w->device_number, list) > 0))
+        if (params->device_number && !mount_is_disk_unused(params) &&
+            (recorded || holders_find_after_lazy_unmount(params->device_number, list) > 0 ||
+             holders_find_in_other_namespaces(params->device_number, list) > 0))
                 agent_fail(
                         AGENT_FAILED,
                         "%s is no longer mounted on %s, but is still in use, for example by a process or in another mount namespace",
-                        w->device, w->directory);
+                        params->device, params->directory);
         exit(AGENT_NOT_RUNNING);
 }
 
 /* Fails if the kernel has shut down the file system after an error. The mount table still lists such a file
  * system as "rw", so the function tries to read an extended attribute, which fails with EIO. A test write is
  * not used, because it would hang on a file system that is frozen for a snapshot. */
-static void check_fs_shutdown(const struct mount_params *w)
+static void check_fs_shutdown(const struct mount_params *params)
 {
-        if (getxattr(w->directory, "user.haven", NULL, 0) == -1 && errno == EIO)
+        if (getxattr(params->directory, "user.haven", NULL, 0) == -1 && errno == EIO)
                 agent_fail(AGENT_FAILED,
                            "the kernel has shut down the file system on %s after an error; see dmesg",
-                           w->directory);
+                           params->directory);
 }
 
-static void monitor_mount(struct mount_params *w)
+static void monitor_mount(struct mount_params *params)
 {
         struct mount_table t;
         int error = mount_table_read("/proc/self/mountinfo", &t);
 
         if (error)
                 agent_fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
-        const struct mount_entry *e = mount_find_visible_at(&t, w->directory);
-        e = e ? e : mount_find_by_path(&t, w->directory);
-        bool is_here = e && (w->device_number ? mount_matches_device(e, w->device_number)
-                                              : strncmp(e->source, "/dev/", 5) == 0);
+        const struct mount_entry *e = mount_find_visible_at(&t, params->directory);
+        e = e ? e : mount_find_by_path(&t, params->directory);
+        bool is_here = e && (params->device_number ? mount_matches_device(e, params->device_number)
+                                                   : strncmp(e->source, "/dev/", 5) == 0);
         const struct mount_entry *elsewhere =
-                w->device_number ? mount_find_by_device(&t, w->device_number) : NULL;
+                params->device_number ? mount_find_by_device(&t, params->device_number) : NULL;
         const struct mount_entry *listed = is_here ? e : elsewhere,
                                  *cover = listed ? mount_find_overmount(&t, listed) : NULL;
         if (cover)
                 agent_fail(
                         AGENT_FAILED,
                         "the mount of %s on %s is hidden by %s, which is mounted on %s; unmount that file system",
-                        w->device, listed->point, cover->source, cover->point);
+                        params->device, listed->point, cover->source, cover->point);
         if (!is_here && elsewhere)
                 agent_fail(
                         AGENT_FAILED,
                         "%s is mounted on %s instead of %s; it was probably mounted there outside of haven",
-                        w->device, elsewhere->point, w->directory);
+                        params->device, elsewhere->point, params->directory);
         if (!is_here)
-                exit_not_mounted(w);
+                exit_not_mounted(params);
         if (text_list_contains(e->super_options, "ro") || text_list_contains(e->options, "ro") ||
             text_list_contains(e->super_options, "emergency_ro"))
                 agent_fail(AGENT_FAILED, "%s has become read-only, probably after a disk error; see dmesg",
-                           w->directory);
+                           params->directory);
         mount_table_free(&t);
-        enum reservation_state guard = check_reservation(w);
-        check_disk_readable(w);
-        check_fs_shutdown(w);
-        if (guard == RESERVATION_UNKNOWN && w->lease[0])
+        enum reservation_state guard = check_reservation(params);
+        check_disk_readable(params);
+        check_fs_shutdown(params);
+        if (guard == RESERVATION_UNKNOWN && params->lease[0])
                 agent_exit_degraded(
                         "filesystem-guard-failing",
                         "cannot write the disk heartbeat to %s; without it, a machine outside this cluster would not see that %s is in use and could mount it",
-                        w->lease, w->device);
+                        params->lease, params->device);
         if (guard == RESERVATION_UNKNOWN)
                 agent_exit_degraded(
                         "filesystem-guard-failing",
                         "cannot verify the SCSI reservation of %s: the disk does not answer the reservation query",
-                        w->device);
-        check_ext4_errors(w);
+                        params->device);
+        check_ext4_errors(params);
 }
 
 /* --- main() --- */
@@ -332,22 +336,22 @@ int main(int argc, char **argv)
 {
         char directory[PATH_MAX];
         struct stat st;
-        struct mount_params w = {.device = agent_get_parameter("OCF_RESKEY_device"),
-                                 .directory = directory,
-                                 .type = agent_get_parameter("OCF_RESKEY_fstype"),
-                                 .options = agent_get_parameter("OCF_RESKEY_options"),
-                                 .state_path = agent_get_parameter("OCF_RESKEY_record"),
-                                 .stopped_nodes = agent_get_parameter("OCF_RESKEY_gone"),
-                                 .nodes = agent_get_parameter("OCF_RESKEY_nodes"),
-                                 .unconfirmed_node = agent_get_parameter("OCF_RESKEY_owing"),
-                                 .lease = agent_get_parameter("OCF_RESKEY_lease"),
-                                 .other_group_mounts = agent_get_parameter("OCF_RESKEY_managed"),
-                                 .key = agent_get_parameter("OCF_RESKEY_key"),
-                                 .key_command = agent_get_parameter("OCF_RESKEY_keycommand"),
-                                 .claim = claim_parse_key(agent_get_parameter("OCF_RESKEY_claim"))};
+        struct mount_params params = {.device = agent_get_parameter("OCF_RESKEY_device"),
+                                      .directory = directory,
+                                      .type = agent_get_parameter("OCF_RESKEY_fstype"),
+                                      .options = agent_get_parameter("OCF_RESKEY_options"),
+                                      .state_path = agent_get_parameter("OCF_RESKEY_record"),
+                                      .stopped_nodes = agent_get_parameter("OCF_RESKEY_gone"),
+                                      .nodes = agent_get_parameter("OCF_RESKEY_nodes"),
+                                      .unconfirmed_node = agent_get_parameter("OCF_RESKEY_owing"),
+                                      .lease = agent_get_parameter("OCF_RESKEY_lease"),
+                                      .other_group_mounts = agent_get_parameter("OCF_RESKEY_managed"),
+                                      .key = agent_get_parameter("OCF_RESKEY_key"),
+                                      .key_command = agent_get_parameter("OCF_RESKEY_keycommand"),
+                                      .claim = claim_parse_key(agent_get_parameter("OCF_RESKEY_claim"))};
         const char *action = argc == 2 ? argv[1] : "";
 
-        if (!w.device[0] || !w.state_path[0]) {
+        if (!params.device[0] || !params.state_path[0]) {
                 fprintf(stderr,
                         "haven-mount is run by havend and cannot be used directly; see haven-filesystem(5)\n");
                 return 2;
@@ -356,32 +360,32 @@ int main(int argc, char **argv)
         for (size_t n = strlen(directory); n > 1 && directory[n - 1] == '/'; n--)
                 directory[n - 1] = '\0';
         umask(022);
-        if (stat(w.device, &st) == 0 && S_ISBLK(st.st_mode))
-                w.device_number = st.st_rdev;
-        layers_resolve_mount_source(&w);
+        if (stat(params.device, &st) == 0 && S_ISBLK(st.st_mode))
+                params.device_number = st.st_rdev;
+        layers_resolve_mount_source(&params);
         if (strcmp(action, "start") == 0)
                 (void)agent_make_directories(directory);
         if (strcmp(action, "start") == 0 || strcmp(action, "monitor") == 0)
                 resolve_symlinks(directory);
         if (strcmp(action, "monitor") == 0) {
-                monitor_mount(&w);
+                monitor_mount(&params);
                 return 0;
         }
         if (strcmp(action, "ready") == 0) {
-                mount_check_readiness(&w, agent_get_parameter("HAVEN_DEVICE_LATER")[0],
+                mount_check_readiness(&params, agent_get_parameter("HAVEN_DEVICE_LATER")[0],
                                       agent_get_parameter("HAVEN_MOUNT_POINT_LATER")[0],
                                       agent_get_parameter("HAVEN_TEST_KEY")[0]);
                 return 0;
         }
         if (strcmp(action, "describe") == 0) {
-                mount_print_protections(&w);
+                mount_print_protections(&params);
                 return 0;
         }
-        lock_state_file(&w);
+        lock_state_file(&params);
         if (strcmp(action, "start") == 0)
-                mount_action_start(&w);
+                mount_action_start(&params);
         else if (strcmp(action, "stop") == 0)
-                mount_action_stop(&w);
+                mount_action_stop(&params);
         else
                 agent_fail(AGENT_NOT_IMPLEMENTED, "unsupported action; use start, stop or monitor");
         return 0;

@@ -49,17 +49,17 @@ int mount_run_with_input(char *const *argv, int input, char message[static MOUNT
 int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
 
 /* The start and stop actions. Each returns on success, and otherwise calls agent_fail(). */
-void mount_action_start(struct mount_params *w);
-void mount_action_stop(struct mount_params *w);
+void mount_action_start(struct mount_params *params);
+void mount_action_stop(struct mount_params *params);
 /* Returns true if nothing on this machine uses the disk, including hidden users such as containers, volumes
  * and swap. A disk that has disappeared counts as free, because it cannot be written. */
-bool mount_is_disk_unused(const struct mount_params *w);
+bool mount_is_disk_unused(const struct mount_params *params);
 
 /* Checks without side effects whether a start would work, and exits with a failure if not.
  * `device_comes_later` and `mount_point_comes_later` mean that an earlier resource of the group provides the
  * device or the mount point, so it need not exist yet and is not examined. If `test_key` is set, the LUKS key
  * file is tested too. */
-void mount_check_readiness(const struct mount_params *w, bool device_comes_later,
+void mount_check_readiness(const struct mount_params *params, bool device_comes_later,
                            bool mount_point_comes_later, bool test_key);
 
 /* Returns true if the space-separated `list` contains `host`, with or without its domain. */
@@ -67,21 +67,21 @@ bool mount_list_has_host(const char *list, const char *host);
 #define MOUNT_PROTECTION_TEXT_SIZE 160
 /* Checks the multiple mount protection of the open `device`, and fails if another host is still writing to
  * the file system. Describes in `text` how the file system is protected from a second mount. */
-void mount_check_not_mounted_elsewhere(const struct mount_params *w, int device,
+void mount_check_not_mounted_elsewhere(const struct mount_params *params, int device,
                                        char text[static MOUNT_PROTECTION_TEXT_SIZE]);
 /* Prints whether the disk supports SCSI reservations, and whether ext4's multiple mount protection is
  * enabled. */
-void mount_print_protections(const struct mount_params *w);
+void mount_print_protections(const struct mount_params *params);
 
 /* Replaces the content of the resource's state file. The caller must hold the lock on that file. */
 void mount_state_write(const char *text);
 /* Writes the device number and reservation key to the state file. This marks the device as possibly mounted,
  * so that a later stop unmounts it. */
-void mount_state_set_mounted(const struct mount_params *w);
+void mount_state_set_mounted(const struct mount_params *params);
 /* Returns the device that the state file lists as mounted, or 0 if there is none. Stores the recorded
  * reservation key in `ret_claim`. */
 dev_t mount_state_get_device(uint64_t *ret_claim);
 /* Returns the reservation key with which this node has already mounted another file system of the group from
  * the same disk, or 0 if there is none. This happens with several logical volumes on one disk, which must
  * share the disk's single reservation. */
-uint64_t mount_state_find_shared_disk_key(const struct mount_params *w);
+uint64_t mount_state_find_shared_disk_key(const struct mount_params *params);

@@ -33,9 +33,9 @@ bool mount_list_has_host(const char *list, const char *host)
 }
 
 /* Returns true if a SCSI reservation prevents the previous owner from writing. */
-static bool uses_scsi_reservation(const struct mount_params *w)
+static bool uses_scsi_reservation(const struct mount_params *params)
 {
-        return w->claim && !w->lease[0];
+        return params->claim && !params->lease[0];
 }
 
 enum mmp_activity { MMP_ACTIVE, MMP_UNCHANGED, MMP_UNMOUNTED };
@@ -61,53 +61,54 @@ static enum mmp_activity observe_mmp_block(int device, const struct extfs_state 
  * known to be unable to write, so that the mount does not have to wait for the kernel's own MMP check. The
  * host is known to be unable to write if a SCSI reservation excludes it, or if the cluster has proof that it
  * is off and the block has stopped changing. */
-static void clear_stale_mmp(const struct mount_params *w, int device, const struct extfs_state *e)
+static void clear_stale_mmp(const struct mount_params *params, int device, const struct extfs_state *e)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
-        char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
+        char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)params->source, NULL};
 
         /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
          * change of the multiple mount protection block. */
-        enum mmp_activity activity = uses_scsi_reservation(w) ? MMP_UNCHANGED : observe_mmp_block(device, e);
+        enum mmp_activity activity =
+                uses_scsi_reservation(params) ? MMP_UNCHANGED : observe_mmp_block(device, e);
         if (activity == MMP_UNMOUNTED)
                 return;
         if (activity == MMP_ACTIVE)
                 agent_fail(
                         AGENT_FAILED,
                         "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
-                        w->device, e->owner);
-        if (!uses_scsi_reservation(w) && !mount_list_has_host(w->stopped_nodes, e->owner)) {
+                        params->device, e->owner);
+        if (!uses_scsi_reservation(params) && !mount_list_has_host(params->stopped_nodes, e->owner)) {
                 /* There is no proof that the other host is off, so do not clear its entry in the multiple
                  * mount protection block. The kernel then makes its own, slower check when mounting. */
                 fprintf(stderr,
                         "%s was not unmounted cleanly by %s; the kernel is checking whether the file system is still in use\n",
-                        w->device, e->owner);
+                        params->device, e->owner);
                 return;
         }
         if (mount_run_program(argv, message) != 0)
                 agent_fail(
                         AGENT_FAILED,
                         "%s: cannot reset the multiple mount protection (MMP) marker that the failed node %s left on the file system: %s",
-                        w->device, e->owner, message);
+                        params->device, e->owner, message);
         agent_log_event("%s was still mounted by %s when that node failed; taking it over on this node",
-                        w->device, e->owner);
+                        params->device, e->owner);
 }
 
-void mount_check_not_mounted_elsewhere(const struct mount_params *w, int device,
+void mount_check_not_mounted_elsewhere(const struct mount_params *params, int device,
                                        char text[static MOUNT_PROTECTION_TEXT_SIZE])
 {
         struct extfs_state e;
         bool is_ext = extfs_read_state(device, &e);
 
         if (e.owner[0])
-                clear_stale_mmp(w, device, &e);
-        if (uses_scsi_reservation(w))
+                clear_stale_mmp(params, device, &e);
+        if (uses_scsi_reservation(params))
                 text_format(text, MOUNT_PROTECTION_TEXT_SIZE, "protected by a SCSI reservation%s",
                             e.mmp ? " and by multiple mount protection" : "");
-        else if (w->claim)
+        else if (params->claim)
                 text_format(text, MOUNT_PROTECTION_TEXT_SIZE,
                             "protected from a second mount by haven and by the disk heartbeat on %s",
-                            w->lease);
+                            params->lease);
         else if (e.mmp)
                 text_format(text, MOUNT_PROTECTION_TEXT_SIZE,
                             "protected from a second mount by haven and by multiple mount protection");
@@ -120,18 +121,18 @@ void mount_check_not_mounted_elsewhere(const struct mount_params *w, int device,
 }
 
 /* Prints, for `haven check`, which protections against a second mount the disk supports. Changes nothing. */
-void mount_print_protections(const struct mount_params *w)
+void mount_print_protections(const struct mount_params *params)
 {
         struct scsi_paths p = {0};
         struct scsi_keys keys;
         struct extfs_state e;
         char why[SCSI_PATHS_ERROR_SIZE];
-        int fd = open(w->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        int fd = open(params->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
-                agent_fail(AGENT_INVALID_ARGUMENTS, "cannot open %s: %s", w->device, strerror(errno));
+                agent_fail(AGENT_INVALID_ARGUMENTS, "cannot open %s: %s", params->device, strerror(errno));
         bool is_ext = extfs_read_state(fd, &e);
-        int error = scsi_paths_open(w->device_number, &p, why);
+        int error = scsi_paths_open(params->device_number, &p, why);
         for (size_t i = 0; !error && i < p.count; i++)
                 error = scsi_read_keys(p.fd[i], &keys);
         if (!error)

@@ -92,11 +92,11 @@ static bool is_inactive_volume(const char *device)
 
 /* Checks that the device is usable, and exits with a problem report if not. Returns the type of the file
  * system on the device, or "" if the type is unknown. */
-static const char *check_device(const struct mount_params *w, uint8_t *head, bool test_key)
+static const char *check_device(const struct mount_params *params, uint8_t *head, bool test_key)
 {
         char user[2 * NAME_MAX + 100], message[MOUNT_PROGRAM_OUTPUT_SIZE];
         const char *found = "";
-        int fd = is_inactive_volume(w->device) ? -1 : read_device_header(w->device, head);
+        int fd = is_inactive_volume(params->device) ? -1 : read_device_header(params->device, head);
 
         if (fd == -1)
                 return "";
@@ -107,31 +107,31 @@ static const char *check_device(const struct mount_params *w, uint8_t *head, boo
         if (!found[0] && mount_is_device_blank(fd))
                 FAIL_NOT_READY(PROBLEM_FS_TYPE,
                                "%s contains no file system; if the disk is new, create one with mkfs",
-                               w->device);
+                               params->device);
         close(fd);
-        if (luks_is_configured(w)) {
+        if (luks_is_configured(params)) {
                 if (strcmp(found, "LUKS") != 0)
                         FAIL_NOT_READY(
                                 PROBLEM_FS_TYPE,
                                 "a key is configured, but %s is not encrypted with LUKS; correct 'device', or remove 'key' and 'key-command'",
-                                w->device);
-                if (test_key && !luks_test_key(w, head, message))
-                        FAIL_NOT_READY(PROBLEM_KEY, "cannot unlock %s with the key file %s: %s", w->device,
-                                       w->key, message);
+                                params->device);
+                if (test_key && !luks_test_key(params, head, message))
+                        FAIL_NOT_READY(PROBLEM_KEY, "cannot unlock %s with the key file %s: %s",
+                                       params->device, params->key, message);
                 return "";
         }
         if (strcmp(found, "LUKS") == 0)
                 FAIL_NOT_READY(
                         PROBLEM_FS_TYPE,
                         "%s is encrypted with LUKS, but no key is configured; set 'key' or 'key-command'",
-                        w->device);
+                        params->device);
         if (strcmp(found, "LVM") == 0)
                 FAIL_NOT_READY(
                         PROBLEM_FS_TYPE,
                         "%s is an LVM physical volume, not a file system; set 'device' to the logical volume, in the form /dev/GROUP/NAME",
-                        w->device);
-        if (layers_describe_upper_device(w->device_number, user, sizeof(user)))
-                FAIL_NOT_READY(PROBLEM_DEVICE, "%s is in use on this node: %s", w->device, user);
+                        params->device);
+        if (layers_describe_upper_device(params->device_number, user, sizeof(user)))
+                FAIL_NOT_READY(PROBLEM_DEVICE, "%s is in use on this node: %s", params->device, user);
         return found;
 }
 
@@ -169,10 +169,11 @@ static bool can_load_module(const char *type)
                mount_run_program(argv, message) == 0;
 }
 
-static void check_fs_type(const struct mount_params *w, const char *found)
+static void check_fs_type(const struct mount_params *params, const char *found)
 {
-        bool is_configured = w->type[0] && strcmp(w->type, "auto") != 0 && !strpbrk(w->type, ",.");
-        const char *type = is_configured ? w->type : found;
+        bool is_configured =
+                params->type[0] && strcmp(params->type, "auto") != 0 && !strpbrk(params->type, ",.");
+        const char *type = is_configured ? params->type : found;
         char helper[PATH_MAX];
 
         if (!type[0])
@@ -181,7 +182,7 @@ static void check_fs_type(const struct mount_params *w, const char *found)
         if (found[0] && strncmp(type, found, 3) != 0)
                 FAIL_NOT_READY(PROBLEM_FS_TYPE,
                                "%s contains a file system of type %s, but the configured type is %s",
-                               w->device, found, type);
+                               params->device, found, type);
         text_format(helper, sizeof(helper), "/sbin/mount.%s", type);
         if (!is_fs_type_registered(type) && access(helper, X_OK) == -1 && !can_load_module(type))
                 FAIL_NOT_READY(
@@ -209,7 +210,7 @@ static void check_mount_point_creatable(const char *directory)
 
 /* Checks that nothing else is mounted on `directory`. The function reads only the mount table. Call it before
  * accessing the directory, because a file system that is mounted there might hang. */
-static void check_nothing_mounted(const struct mount_params *w, const char *directory)
+static void check_nothing_mounted(const struct mount_params *params, const char *directory)
 {
         struct mount_table t;
         int error = mount_table_read("/proc/self/mountinfo", &t);
@@ -219,40 +220,41 @@ static void check_nothing_mounted(const struct mount_params *w, const char *dire
                                "cannot read the mount table: %s; check that /proc is mounted",
                                strerror(-error));
         const struct mount_entry *at = mount_find_visible_at(&t, directory);
-        if (at && !(w->device_number && mount_matches_device(at, w->device_number)))
+        if (at && !(params->device_number && mount_matches_device(at, params->device_number)))
                 FAIL_NOT_READY(PROBLEM_MOUNT_POINT, "the mount point %s is already in use by %s", directory,
                                at->source);
         mount_table_free(&t);
 }
 
-static void check_mount_point(const struct mount_params *w)
+static void check_mount_point(const struct mount_params *params)
 {
         char real[PATH_MAX];
         struct stat st;
 
-        check_nothing_mounted(w, w->directory);
-        if (!realpath(w->directory, real) || stat(real, &st) == -1) {
+        check_nothing_mounted(params, params->directory);
+        if (!realpath(params->directory, real) || stat(real, &st) == -1) {
                 if (errno != ENOENT)
-                        FAIL_NOT_READY(PROBLEM_MOUNT_POINT, "cannot use the mount point %s: %s", w->directory,
-                                       strerror(errno));
-                check_mount_point_creatable(w->directory);
+                        FAIL_NOT_READY(PROBLEM_MOUNT_POINT, "cannot use the mount point %s: %s",
+                                       params->directory, strerror(errno));
+                check_mount_point_creatable(params->directory);
                 return;
         }
         if (!S_ISDIR(st.st_mode))
-                FAIL_NOT_READY(PROBLEM_MOUNT_POINT, "the mount point %s is not a directory", w->directory);
-        if (strcmp(real, w->directory) != 0)
-                check_nothing_mounted(w, real);
+                FAIL_NOT_READY(PROBLEM_MOUNT_POINT, "the mount point %s is not a directory",
+                               params->directory);
+        if (strcmp(real, params->directory) != 0)
+                check_nothing_mounted(params, real);
 }
 
-void mount_check_readiness(const struct mount_params *w, bool device_comes_later,
+void mount_check_readiness(const struct mount_params *params, bool device_comes_later,
                            bool mount_point_comes_later, bool test_key)
 {
         static _Alignas(4096) uint8_t head[HEADER_BYTES];
 
-        check_fs_type(w, device_comes_later ? "" : check_device(w, head, test_key));
-        int fd = w->lease[0] && !device_comes_later ? read_device_header(w->lease, head) : -1;
+        check_fs_type(params, device_comes_later ? "" : check_device(params, head, test_key));
+        int fd = params->lease[0] && !device_comes_later ? read_device_header(params->lease, head) : -1;
         if (fd != -1)
                 close(fd);
         if (!mount_point_comes_later)
-                check_mount_point(w);
+                check_mount_point(params);
 }

@@ -9,7 +9,7 @@
 
 /* Registers this node's key, reserves the disk and preempts earlier owners. Fails if the disk cannot be
  * reserved, or has a key from a later assignment of the group or from outside the cluster. */
-void reservation_acquire(const struct mount_params *w);
+void reservation_acquire(const struct mount_params *params);
 
 enum reservation_state {
         RESERVATION_OURS,
@@ -21,12 +21,12 @@ enum reservation_state {
 /* Checks that this node still holds the reservation, and repairs it if necessary: removes the keys of earlier
  * owners that have registered since the last call, and registers this node's key on new paths. `*paths_seen`
  * carries the number of registered paths from one call to the next, and must be 0 for the first call. */
-enum reservation_state reservation_maintain(const struct mount_params *w, size_t *paths_seen,
+enum reservation_state reservation_maintain(const struct mount_params *params, size_t *paths_seen,
                                             char who[static RESERVATION_OWNER_NAME_SIZE]);
 /* Releases the reservation, unless it is already lost. There is one exception: the disk stays reserved if a
  * node that this node has preempted may still have the file system mounted. That node's unwritten data is
  * outdated and must not reach the disk. The next owner then takes over the reservation. */
-void reservation_release(const struct mount_params *w);
+void reservation_release(const struct mount_params *params);
 
 /* Returns true if both devices are on the same disk, and the SCSI reservation key `key` is registered
  * there. */
@@ -39,14 +39,14 @@ struct claim_renewal_state {
         int heartbeat_fd; /* For a disk heartbeat: the open descriptor of the partition, or 0. */
 };
 /* These functions acquire, maintain and release this node's claim on the disk. They use the disk heartbeat
- * (disk_heartbeat.h) if `w->lease` is set, and otherwise the SCSI reservation functions above. */
-void claim_acquire(const struct mount_params *w);
-enum reservation_state claim_renew(const struct mount_params *w, struct claim_renewal_state *held,
+ * (disk_heartbeat.h) if `params->lease` is set, and otherwise the SCSI reservation functions above. */
+void claim_acquire(const struct mount_params *params);
+enum reservation_state claim_renew(const struct mount_params *params, struct claim_renewal_state *held,
                                    char who[static RESERVATION_OWNER_NAME_SIZE]);
-void claim_release(const struct mount_params *w);
+void claim_release(const struct mount_params *params);
 /* These functions control a background process that calls claim_renew() periodically while the file system is
  * mounted. The process exits when another machine takes over the disk, and haven-core notices the exit at
  * once. */
-void claim_renewer_start(const struct mount_params *w);
-bool claim_renewer_is_running(const struct mount_params *w);
-void claim_renewer_stop(const struct mount_params *w);
+void claim_renewer_start(const struct mount_params *params);
+bool claim_renewer_is_running(const struct mount_params *params);
+void claim_renewer_stop(const struct mount_params *params);

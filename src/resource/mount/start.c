@@ -28,80 +28,81 @@
 
 /* Waits until the device exists, or until LVM reports that it is a logical volume. An inactive volume has no
  * device node yet. It is activated later, once this node holds the reservation or disk heartbeat. */
-static void wait_for_device(struct mount_params *w, struct logical_volume *v)
+static void wait_for_device(struct mount_params *params, struct logical_volume *v)
 {
         struct stat st;
 
-        for (int i = 0; stat(w->device, &st) == -1; i++) {
+        for (int i = 0; stat(params->device, &st) == -1; i++) {
                 int error = errno;
-                if (i % 5 == 0 && logical_volume_find(w->device, v))
+                if (i % 5 == 0 && logical_volume_find(params->device, v))
                         return;
                 if (error != ENOENT || i == DEVICE_WAIT_S * 5)
-                        agent_fail(AGENT_INVALID_ARGUMENTS, "cannot find the device %s: %s", w->device,
+                        agent_fail(AGENT_INVALID_ARGUMENTS, "cannot find the device %s: %s", params->device,
                                    strerror(error));
                 usleep(200000);
         }
         if (!S_ISBLK(st.st_mode))
-                agent_fail(AGENT_INVALID_ARGUMENTS, "%s is not a block device%s", w->device,
+                agent_fail(AGENT_INVALID_ARGUMENTS, "%s is not a block device%s", params->device,
                            S_ISREG(st.st_mode)
                                    ? " but a regular file; attach it to a loop device with losetup"
                                    : "");
-        w->device_number = st.st_rdev;
-        layers_resolve_mount_source(w);
+        params->device_number = st.st_rdev;
+        layers_resolve_mount_source(params);
 }
 
 /* Returns true if the device is already mounted on the mount point. Fails if another mount is in the way,
  * which the operator must resolve. */
-static bool is_already_mounted(const struct mount_params *w)
+static bool is_already_mounted(const struct mount_params *params)
 {
         struct mount_table t;
         int error = mount_table_read("/proc/self/mountinfo", &t);
 
         if (error)
                 agent_fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
-        const struct mount_entry *at = mount_find_visible_at(&t, w->directory),
-                                 *of = mount_find_by_device(&t, w->device_number);
-        bool is = at && mount_matches_device(at, w->device_number);
-        const struct mount_entry *below = is ? NULL : mount_find_visible_below(&t, w->directory);
+        const struct mount_entry *at = mount_find_visible_at(&t, params->directory),
+                                 *of = mount_find_by_device(&t, params->device_number);
+        bool is = at && mount_matches_device(at, params->device_number);
+        const struct mount_entry *below = is ? NULL : mount_find_visible_below(&t, params->directory);
         if (!is && of)
                 agent_fail(AGENT_FAILED, "%s is already mounted on %s, outside of haven; run 'umount %s'",
-                           w->device, of->point, of->point);
+                           params->device, of->point, of->point);
         if (!is && at)
                 agent_fail(AGENT_FAILED, "the mount point %s is already in use by %s; run 'umount %s'",
-                           w->directory, at->source, w->directory);
+                           params->directory, at->source, params->directory);
         if (below)
                 agent_fail(
                         AGENT_FAILED,
                         "mounting on %s would hide %s, which is mounted on %s; unmount that file system first, or choose another mount point",
-                        w->directory, below->source, below->point);
+                        params->directory, below->source, below->point);
         if (is && (text_list_contains(at->super_options, "ro") || text_list_contains(at->options, "ro")))
                 agent_fail(AGENT_FAILED, "%s is already mounted read-only, outside of haven; run 'umount %s'",
-                           w->directory, w->directory);
+                           params->directory, params->directory);
         mount_table_free(&t);
         return is;
 }
 
 /* Opens the device exclusively. This fails if anything else on this machine uses it, including mounts in
  * other namespaces, volumes and swap. */
-static int open_exclusively(const struct mount_params *w)
+static int open_exclusively(const struct mount_params *params)
 {
-        int read_only = 0, fd = open(w->source, O_RDONLY | O_EXCL | O_DIRECT | O_CLOEXEC);
+        int read_only = 0, fd = open(params->source, O_RDONLY | O_EXCL | O_DIRECT | O_CLOEXEC);
         char who[2 * NAME_MAX + 100];
 
-        if (fd == -1 && errno == EBUSY && layers_describe_upper_device(w->device_number, who, sizeof(who)))
-                agent_fail(AGENT_FAILED, "%s is in use on this node: %s", w->device, who);
+        if (fd == -1 && errno == EBUSY &&
+            layers_describe_upper_device(params->device_number, who, sizeof(who)))
+                agent_fail(AGENT_FAILED, "%s is in use on this node: %s", params->device, who);
         if (fd == -1 && errno == EBUSY)
                 agent_fail(
                         AGENT_FAILED,
                         "%s is in use on this node, although no mount of it is visible; check whether a container, a RAID array or swap uses it",
-                        w->device);
+                        params->device);
         if (fd == -1)
-                agent_fail(AGENT_FAILED, "cannot open %s: %s", w->device, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot open %s: %s", params->device, strerror(errno));
         if (ioctl(fd, BLKROGET, &read_only) == 0 && read_only)
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s is write-protected; make the disk writable on the storage system or with 'blockdev --setrw'",
-                        w->device);
+                        params->device);
         /* Flush the kernel's cache of the device before the disk is reserved. The cache may hold writes from
          * an earlier mount on this node. The disk rejects those outdated writes at this point, but would
          * accept them under a new reservation. */
@@ -113,15 +114,15 @@ static int open_exclusively(const struct mount_params *w)
  * because another node may have changed the data since it was opened. Returns a descriptor of the disk,
  * opened exclusively. Returns -1 for a logical volume, whose disk cannot be opened exclusively because other
  * volumes may be using it. */
-static int prepare_disk(struct mount_params *w, struct logical_volume *v)
+static int prepare_disk(struct mount_params *params, struct logical_volume *v)
 {
         if (!v->name[0])
-                (void)logical_volume_find(w->device, v);
-        layers_close_luks_and_lvm(w);
+                (void)logical_volume_find(params->device, v);
+        layers_close_luks_and_lvm(params);
         if (!v->name[0])
-                return open_exclusively(w);
-        if (w->claim && !w->lease[0])
-                w->device_number = logical_volume_get_disk(v);
+                return open_exclusively(params);
+        if (params->claim && !params->lease[0])
+                params->device_number = logical_volume_get_disk(v);
         return -1;
 }
 
@@ -158,14 +159,14 @@ static int copy_fsck_progress(const void *user)
 
 /* Runs e2fsck, and fails unless the file system is clean afterwards. Exit statuses 1 to 3 mean that e2fsck
  * has repaired all errors. A higher status means that an operator must repair the file system. */
-static void run_fsck(const struct mount_params *w)
+static void run_fsck(const struct mount_params *params)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE], to[16];
-        char *argv[] = {"/sbin/e2fsck", "-p", "-C", to, (char *)w->source, NULL};
+        char *argv[] = {"/sbin/e2fsck", "-p", "-C", to, (char *)params->source, NULL};
         int progress[2];
 
         mount_state_write("checking");
-        agent_log_event("%s needs a file system check; running e2fsck -p", w->device);
+        agent_log_event("%s needs a file system check; running e2fsck -p", params->device);
         if (pipe(progress) == -1)
                 agent_fail(AGENT_FAILED, "cannot create a pipe for the progress of e2fsck: %s",
                            strerror(errno));
@@ -175,42 +176,42 @@ static void run_fsck(const struct mount_params *w)
         int status = mount_run_program(argv, message);
         close(progress[1]);
         (void)child_wait(reader);
-        mount_state_set_mounted(w);
+        mount_state_set_mounted(params);
         if (status > 3)
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s has errors that cannot be repaired automatically; run 'e2fsck %s' (the automatic check reported: %s)",
-                        w->device, w->device, message);
+                        params->device, params->device, message);
         agent_log_event("file system check finished: %s", message);
 }
 
 /* Fails with a specific message if the cause of a failed mount can be identified, because the message of
  * mount(8) lists many possible causes. */
-static void diagnose_mount_failure(const struct mount_params *w, const char *message)
+static void diagnose_mount_failure(const struct mount_params *params, const char *message)
 {
-        auto_close int fd = open(w->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        auto_close int fd = open(params->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (strstr(message, "crypto_LUKS"))
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s is encrypted with LUKS; specify its key file in the filesystem section, such as 'key = /etc/haven/disk.key'",
-                        w->device);
+                        params->device);
         if (strstr(message, "LVM2_member"))
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s is an LVM physical volume; specify the logical volume instead, in the form device = /dev/GROUP/NAME",
-                        w->device);
+                        params->device);
         if (fd != -1 && mount_is_device_blank(fd))
                 agent_fail(AGENT_INVALID_ARGUMENTS,
                            "%s contains no file system; create one from a single node, for example with "
                            "'mkfs.ext4 -O mmp %s'",
-                           w->device, w->device);
+                           params->device, params->device);
 }
 
 /* Mounts the file system. The option -w keeps mount(8) from retrying read-only if the disk refuses writes.
  * Even a read-only mount would replay the journal of a file system that another node may be writing, and none
  * of the protections against a second mount would detect that. */
-static void mount_file_system(const struct mount_params *w)
+static void mount_file_system(const struct mount_params *params)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *argv[10];
@@ -218,27 +219,27 @@ static void mount_file_system(const struct mount_params *w)
 
         argv[n++] = "/bin/mount";
         argv[n++] = "-w";
-        if (w->type[0]) {
+        if (params->type[0]) {
                 argv[n++] = "-t";
-                argv[n++] = (char *)w->type;
+                argv[n++] = (char *)params->type;
         }
-        if (w->options[0]) {
+        if (params->options[0]) {
                 argv[n++] = "-o";
-                argv[n++] = (char *)w->options;
+                argv[n++] = (char *)params->options;
         }
         argv[n++] = "--";
-        argv[n++] = (char *)w->source;
-        argv[n++] = (char *)w->directory;
+        argv[n++] = (char *)params->source;
+        argv[n++] = (char *)params->directory;
         argv[n] = NULL;
         if (mount_run_program(argv, message) == 0)
                 return;
         if (!privilege_has_capability(CAP_SYS_ADMIN)) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 
-                agent_fail(AGENT_FAILED, "cannot mount %s: %s", w->device,
+                agent_fail(AGENT_FAILED, "cannot mount %s: %s", params->device,
                            privilege_explain_error(CAP_SYS_ADMIN, -EPERM, cause));
         }
-        diagnose_mount_failure(w, message);
+        diagnose_mount_failure(params, message);
         char *more = strstr(message, "dmesg(1)"); /* Cut off the generic hint about dmesg. */
         if (more)
                 *more = '\0';
@@ -249,75 +250,75 @@ static void mount_file_system(const struct mount_params *w)
 /* Adopts a file system that an earlier start has already mounted. Fails if the reservation has been lost in
  * the meantime. The reservation must not be acquired again in that case, because this kernel may hold
  * unwritten data that is older than what another node has written since. */
-static void adopt_existing_mount(struct mount_params *w)
+static void adopt_existing_mount(struct mount_params *params)
 {
         struct claim_renewal_state held = {0};
         char who[RESERVATION_OWNER_NAME_SIZE];
-        uint64_t wanted = w->claim, had;
+        uint64_t wanted = params->claim, had;
 
         (void)mount_state_get_device(&had);
         if (wanted && !had)
                 agent_fail(
                         AGENT_FAILED,
                         "%s was mounted on %s outside of haven, without the configured protection against a second mount (setting 'guard'); run 'umount %s'",
-                        w->device, w->directory, w->directory);
-        w->claim = had && wanted ? had : wanted;
-        if (w->claim && claim_renew(w, &held, who) == RESERVATION_LOST)
+                        params->device, params->directory, params->directory);
+        params->claim = had && wanted ? had : wanted;
+        if (params->claim && claim_renew(params, &held, who) == RESERVATION_LOST)
                 agent_fail(
                         AGENT_FAILED,
                         "%s is mounted on this node, but its disk now belongs to %s; this node must no longer write to the disk",
-                        w->directory, who);
-        mount_state_set_mounted(w);
-        if (w->claim && !claim_renewer_is_running(w))
-                claim_renewer_start(w);
+                        params->directory, who);
+        mount_state_set_mounted(params);
+        if (params->claim && !claim_renewer_is_running(params))
+                claim_renewer_start(params);
 }
 
-void mount_action_start(struct mount_params *w)
+void mount_action_start(struct mount_params *params)
 {
         char guard[MOUNT_PROTECTION_TEXT_SIZE];
         struct logical_volume volume = {0};
         struct extfs_state e;
 
-        wait_for_device(w, &volume);
-        if (is_already_mounted(w)) {
-                adopt_existing_mount(w);
+        wait_for_device(params, &volume);
+        if (is_already_mounted(params)) {
+                adopt_existing_mount(params);
                 return;
         }
-        if (luks_is_configured(w))
-                layers_close_crypttab_mapping(w);
-        int fd = prepare_disk(w, &volume);
-        uint64_t shared = mount_state_find_shared_disk_key(w);
+        if (luks_is_configured(params))
+                layers_close_crypttab_mapping(params);
+        int fd = prepare_disk(params, &volume);
+        uint64_t shared = mount_state_find_shared_disk_key(params);
         /* Another file system of the group is already mounted from the same disk. Reuse its reservation key,
          * because registering a new key would replace the existing one. */
         if (shared)
-                w->claim = shared;
+                params->claim = shared;
         /* Write the state file before reserving or mounting, so that a stop can undo both even if this
          * process is killed. */
-        mount_state_set_mounted(w);
-        if (w->claim)
-                claim_acquire(w);
-        if (volume.name[0] || luks_is_configured(w)) {
+        mount_state_set_mounted(params);
+        if (params->claim)
+                claim_acquire(params);
+        if (volume.name[0] || luks_is_configured(params)) {
                 if (fd != -1)
                         close(fd);
-                layers_open_lvm_and_luks(w, &volume);
-                fd = open_exclusively(w);
+                layers_open_lvm_and_luks(params, &volume);
+                fd = open_exclusively(params);
         }
         /* Drop cached blocks, which may be older than what another node has written since. */
         (void)ioctl(fd, BLKFLSBUF, 0);
-        mount_check_not_mounted_elsewhere(w, fd, guard);
+        mount_check_not_mounted_elsewhere(params, fd, guard);
         bool asks = extfs_read_state(fd, &e) && e.needs_fsck;
         close(fd);
         if (asks)
-                run_fsck(w);
+                run_fsck(params);
         /* Check again, because another group may have mounted something during a long e2fsck. */
-        if (!is_already_mounted(w))
-                mount_file_system(w);
-        if (!is_already_mounted(w))
+        if (!is_already_mounted(params))
+                mount_file_system(params);
+        if (!is_already_mounted(params))
                 agent_fail(
                         AGENT_FAILED,
                         "%s is not mounted, although mount reported success; check dmesg, and whether systemd or another program unmounts it",
-                        w->directory);
-        if (w->claim)
-                claim_renewer_start(w);
+                        params->directory);
+        if (params->claim)
+                claim_renewer_start(params);
         printf("haven-state:%s\n", guard);
 }

@@ -138,9 +138,9 @@ static int loop_device_detach(const struct loop_device *loop)
 #define POLL_INTERVAL_US        100000
 #define LOOP_DEVICE_NESTING_MAX 8 /* Maximum depth of nested loop devices. */
 
-static void read_mount_subtree(const struct mount_params *w, struct mount_subtree *ret)
+static void read_mount_subtree(const struct mount_params *params, struct mount_subtree *ret)
 {
-        int error = subtree_read(getpid(), w->device_number, ret);
+        int error = subtree_read(getpid(), params->device_number, ret);
 
         if (error)
                 agent_fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
@@ -148,16 +148,16 @@ static void read_mount_subtree(const struct mount_params *w, struct mount_subtre
 
 /* Unmounts the device and the file systems that are mounted below it. Returns false if one remains, and
  * stores its path in `busy`. */
-static bool unmount_subtree(const struct mount_params *w, char busy[static PATH_MAX])
+static bool unmount_subtree(const struct mount_params *params, char busy[static PATH_MAX])
 {
         struct mount_subtree s;
         int error = 0;
 
-        read_mount_subtree(w, &s);
+        read_mount_subtree(params, &s);
         while (s.count > 0 && !error) {
                 error = subtree_unmount_one(&s, busy);
                 subtree_free(&s);
-                read_mount_subtree(w, &s);
+                read_mount_subtree(params, &s);
         }
         for (size_t i = 0; i < s.count; i++) {
                 const struct mount_entry *e = s.entry[i], *cover = mount_find_overmount(&s.table, e);
@@ -177,10 +177,10 @@ static bool unmount_subtree(const struct mount_params *w, char busy[static PATH_
         return done;
 }
 
-static bool unmount_with_timeout(const struct mount_params *w, int seconds, char busy[static PATH_MAX])
+static bool unmount_with_timeout(const struct mount_params *params, int seconds, char busy[static PATH_MAX])
 {
         for (int i = 0; i < seconds * 1000000 / POLL_INTERVAL_US; i++) {
-                if (unmount_subtree(w, busy))
+                if (unmount_subtree(params, busy))
                         return true;
                 usleep(POLL_INTERVAL_US);
         }
@@ -201,18 +201,18 @@ static void resolve_path(char path[static PATH_MAX])
 }
 
 /* Returns true if another group's file system is mounted below this one, and stores its mount point in
- * `point`. Mounts of `w->device_number` itself belong to this resource and are skipped, unless `inner` is
+ * `point`. Mounts of `params->device_number` itself belong to this resource and are skipped, unless `inner` is
  * set. `inner` means that the device is a loop device whose backing file is on the resource's file system. */
-static bool find_other_group_mount(const struct mount_params *w, bool inner, char point[static PATH_MAX])
+static bool find_other_group_mount(const struct mount_params *params, bool inner, char point[static PATH_MAX])
 {
         struct mount_subtree s;
         bool found = false;
 
-        read_mount_subtree(w, &s);
+        read_mount_subtree(params, &s);
         for (size_t i = 0; i < s.count && !found; i++) {
-                if (!inner && mount_matches_device(s.entry[i], w->device_number))
+                if (!inner && mount_matches_device(s.entry[i], params->device_number))
                         continue;
-                for (const char *at = w->other_group_mounts; *at && !found; at += strspn(at, "\n")) {
+                for (const char *at = params->other_group_mounts; *at && !found; at += strspn(at, "\n")) {
                         size_t length = strcspn(at, "\n");
                         text_format(point, PATH_MAX, "%.*s", (int)length, at);
                         resolve_path(point);
@@ -227,42 +227,42 @@ static bool find_other_group_mount(const struct mount_params *w, bool inner, cha
 /* Waits until other groups have unmounted their file systems below this one, and fails if they do not. This
  * process must not unmount them itself: the other group's services would keep running, and write into the
  * directory that was hidden under the mount. */
-static void wait_for_other_groups_to_unmount(const struct mount_params *w, bool inner)
+static void wait_for_other_groups_to_unmount(const struct mount_params *params, bool inner)
 {
         char point[PATH_MAX];
 
-        for (int i = 0; find_other_group_mount(w, inner, point); i++) {
+        for (int i = 0; find_other_group_mount(params, inner, point); i++) {
                 if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * 1000000 / POLL_INTERVAL_US)
                         agent_fail(
                                 AGENT_FAILED,
                                 "%s is busy, because %s depends on it and belongs to another group; stop that group first",
-                                w->directory, point);
+                                params->directory, point);
                 usleep(POLL_INTERVAL_US);
         }
 }
 
 /* Reports the file systems that are mounted below this one. Returns true if there are any. */
-static bool report_submounts(const struct mount_params *w)
+static bool report_submounts(const struct mount_params *params)
 {
         struct mount_subtree s;
         const char *first = NULL;
         size_t count = 0;
 
-        read_mount_subtree(w, &s);
+        read_mount_subtree(params, &s);
         for (size_t i = 0; i < s.count; i++) {
                 if (strcmp(s.entry[i]->point, "/") == 0)
                         agent_fail(
                                 AGENT_FAILED,
                                 "%s is the root file system of this node and cannot be unmounted; correct the 'device' setting",
-                                w->device);
-                if (!mount_matches_device(s.entry[i], w->device_number) && count++ == 0)
+                                params->device);
+                if (!mount_matches_device(s.entry[i], params->device_number) && count++ == 0)
                         first = s.entry[i]->point;
         }
         if (count == 1)
-                agent_log_event("unmounting %s, which is mounted below %s", first, w->directory);
+                agent_log_event("unmounting %s, which is mounted below %s", first, params->directory);
         else if (count > 1)
                 agent_log_event("unmounting %s and %zu more file systems that are mounted below %s", first,
-                                count - 1, w->directory);
+                                count - 1, params->directory);
         subtree_free(&s);
         return count > 0;
 }
@@ -281,15 +281,15 @@ static void format_process_list(const struct holder_process *list, size_t count,
 
 /* Finds the users of the mounted file system or, if there are none, those that still use it after `umount
  * -l`. */
-static size_t find_processes_using_mount(const struct mount_params *w,
+static size_t find_processes_using_mount(const struct mount_params *params,
                                          struct holder_process list[static HOLDER_PROCESSES_MAX])
 {
-        size_t count = holders_find(w->device_number, list);
+        size_t count = holders_find(params->device_number, list);
 
-        return count > 0 ? count : holders_find_after_lazy_unmount(w->device_number, list);
+        return count > 0 ? count : holders_find_after_lazy_unmount(params->device_number, list);
 }
 
-static void signal_listed_processes(const struct mount_params *w, const struct holder_process *list,
+static void signal_listed_processes(const struct mount_params *params, const struct holder_process *list,
                                     size_t count, int number)
 {
         char names[700];
@@ -297,28 +297,28 @@ static void signal_listed_processes(const struct mount_params *w, const struct h
         if (count == 0)
                 return;
         format_process_list(list, count, names, sizeof(names));
-        agent_log_event("%s is busy; %s the processes that use it: %s", w->directory,
+        agent_log_event("%s is busy; %s the processes that use it: %s", params->directory,
                         number == SIGKILL ? "killing" : "terminating", names);
         for (size_t i = 0; i < count; i++)
-                holders_send_signal(&list[i], w->device_number, number);
+                holders_send_signal(&list[i], params->device_number, number);
 }
 
-static void signal_processes_using_mount(const struct mount_params *w, int number)
+static void signal_processes_using_mount(const struct mount_params *params, int number)
 {
         static struct holder_process list[HOLDER_PROCESSES_MAX];
 
-        signal_listed_processes(w, list, find_processes_using_mount(w, list), number);
+        signal_listed_processes(params, list, find_processes_using_mount(params, list), number);
 }
 
-static void __attribute__((noreturn)) fail_busy(const struct mount_params *w, const char *busy)
+static void __attribute__((noreturn)) fail_busy(const struct mount_params *params, const char *busy)
 {
         static struct holder_process list[HOLDER_PROCESSES_MAX];
         char text[700];
-        size_t count = find_processes_using_mount(w, list);
+        size_t count = find_processes_using_mount(params, list);
 
         if (count > 0)
                 format_process_list(list, count, text, sizeof(text));
-        else if (!layers_describe_upper_device(w->device_number, text, sizeof(text)) &&
+        else if (!layers_describe_upper_device(params->device_number, text, sizeof(text)) &&
                  !holders_describe_kernel_use(busy, text, sizeof(text)))
                 text_copy(
                         text, sizeof(text),
@@ -326,62 +326,63 @@ static void __attribute__((noreturn)) fail_busy(const struct mount_params *w, co
         agent_fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
-/* Returns a device node for `w->device_number`. The configured name may be a link that udev has removed, or
+/* Returns a device node for `params->device_number`. The configured name may be a link that udev has removed, or
  * has given to another disk, while this disk is still in use. */
-static const char *find_device_node(const struct mount_params *w, char path[static PATH_MAX])
+static const char *find_device_node(const struct mount_params *params, char path[static PATH_MAX])
 {
         char real[PATH_MAX];
         struct stat st;
 
-        if (stat(w->source, &st) == 0 && st.st_rdev == w->device_number)
-                return w->source;
-        text_format(path, PATH_MAX, "/sys/dev/block/%u:%u", major(w->device_number), minor(w->device_number));
+        if (stat(params->source, &st) == 0 && st.st_rdev == params->device_number)
+                return params->source;
+        text_format(path, PATH_MAX, "/sys/dev/block/%u:%u", major(params->device_number),
+                    minor(params->device_number));
         if (!realpath(path, real))
-                return w->source;
+                return params->source;
         text_format(path, PATH_MAX, "/dev%s", strrchr(real, '/'));
         return path;
 }
 
-bool mount_is_disk_unused(const struct mount_params *w)
+bool mount_is_disk_unused(const struct mount_params *params)
 {
         char path[PATH_MAX];
-        int fd = open(find_device_node(w, path), O_RDONLY | O_EXCL | O_CLOEXEC);
+        int fd = open(find_device_node(params, path), O_RDONLY | O_EXCL | O_CLOEXEC);
 
         if (fd != -1) {
                 close(fd);
                 return true;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
-                agent_fail(AGENT_FAILED, "cannot determine whether %s is still in use: %s", w->device,
+                agent_fail(AGENT_FAILED, "cannot determine whether %s is still in use: %s", params->device,
                            strerror(errno));
         return errno != EBUSY;
 }
 
 /* Unmounts the file system in other mount namespaces. Containers and services with private mounts could
  * otherwise keep writing to it. */
-static void unmount_other_namespaces(const struct mount_params *w)
+static void unmount_other_namespaces(const struct mount_params *params)
 {
         static struct holder_process list[HOLDER_PROCESSES_MAX];
-        size_t count = holders_find_in_other_namespaces(w->device_number, list);
+        size_t count = holders_find_in_other_namespaces(params->device_number, list);
 
         for (size_t i = 0; i < count; i++)
-                if (holders_unmount_in_namespace(&list[i], w->device_number) == 0)
+                if (holders_unmount_in_namespace(&list[i], params->device_number) == 0)
                         agent_log_event("%s: also unmounted in the mount namespace of process %s (pid %d)",
-                                        w->directory, list[i].name, list[i].pid);
+                                        params->directory, list[i].name, list[i].pid);
 }
 
-static void ensure_disk_unused(const struct mount_params *w)
+static void ensure_disk_unused(const struct mount_params *params)
 {
-        for (int i = 0; !mount_is_disk_unused(w); i++) {
+        for (int i = 0; !mount_is_disk_unused(params); i++) {
                 if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * 1000000 / POLL_INTERVAL_US) {
-                        fail_busy(w, w->device);
+                        fail_busy(params, params->device);
                 } else if (
                         i % 10 ==
                         2) { /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to release the device. */
-                        unmount_other_namespaces(w);
+                        unmount_other_namespaces(params);
                         if (i > 10)
                                 signal_processes_using_mount(
-                                        w,
+                                        params,
                                         i < SIGTERM_WAIT_S * 1000000 / POLL_INTERVAL_US ? SIGTERM : SIGKILL);
                 }
                 usleep(POLL_INTERVAL_US);
@@ -390,7 +391,7 @@ static void ensure_disk_unused(const struct mount_params *w)
 
 /* Gives the processes that `find` returns `delay` seconds to go away. Then sends them SIGTERM, later SIGKILL,
  * and waits for them to exit. */
-static void terminate_and_wait(const struct mount_params *w,
+static void terminate_and_wait(const struct mount_params *params,
                                size_t (*find)(dev_t, struct holder_process[static HOLDER_PROCESSES_MAX]),
                                int delay)
 {
@@ -398,11 +399,11 @@ static void terminate_and_wait(const struct mount_params *w,
         const int second = 1000000 / POLL_INTERVAL_US;
         size_t count;
 
-        for (int i = -delay * second;
-             i < (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * second && (count = find(w->device_number, list)) > 0;
+        for (int i = -delay * second; i < (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * second &&
+                                      (count = find(params->device_number, list)) > 0;
              i++) {
                 if (i == 0 || i == SIGTERM_WAIT_S * second)
-                        signal_listed_processes(w, list, count, i == 0 ? SIGTERM : SIGKILL);
+                        signal_listed_processes(params, list, count, i == 0 ? SIGTERM : SIGKILL);
                 usleep(POLL_INTERVAL_US);
         }
 }
@@ -412,7 +413,7 @@ struct loop_nesting {
         int depth; /* Nesting level of loop devices; 0 for the resource's own device. */
 };
 
-static void force_unmount(const struct mount_params *w, int depth);
+static void force_unmount(const struct mount_params *params, int depth);
 
 static void release_loop_device(const struct loop_device *loop, void *user)
 {
@@ -432,69 +433,69 @@ static void release_loop_device(const struct loop_device *loop, void *user)
                            loop->node, loop->backing_file, strerror(-error));
 }
 
-static void release_loop_devices(const struct mount_params *w, int depth)
+static void release_loop_devices(const struct mount_params *params, int depth)
 {
         struct mount_subtree s;
 
         if (depth == LOOP_DEVICE_NESTING_MAX)
                 return;
-        read_mount_subtree(w, &s);
-        loop_device_for_each(&s, release_loop_device, &(struct loop_nesting){w, depth});
+        read_mount_subtree(params, &s);
+        loop_device_for_each(&s, release_loop_device, &(struct loop_nesting){params, depth});
         subtree_free(&s);
 }
 
-static void force_unmount(const struct mount_params *w, int depth)
+static void force_unmount(const struct mount_params *params, int depth)
 {
         char busy[PATH_MAX] = "";
 
-        wait_for_other_groups_to_unmount(w, depth > 0);
+        wait_for_other_groups_to_unmount(params, depth > 0);
         /* If other file systems are mounted below this one, terminate all users before unmounting anything. A
          * process that kept running after such an unmount would write into the directory that was hidden
          * under the mount. */
-        if (report_submounts(w))
-                terminate_and_wait(w, holders_find, 0);
-        if (!unmount_subtree(w, busy)) {
-                signal_processes_using_mount(w, SIGTERM);
-                release_loop_devices(w, depth);
-                if (!unmount_with_timeout(w, SIGTERM_WAIT_S, busy)) {
-                        signal_processes_using_mount(w, SIGKILL);
-                        if (!unmount_with_timeout(w, SIGKILL_WAIT_S, busy))
-                                fail_busy(w, busy);
+        if (report_submounts(params))
+                terminate_and_wait(params, holders_find, 0);
+        if (!unmount_subtree(params, busy)) {
+                signal_processes_using_mount(params, SIGTERM);
+                release_loop_devices(params, depth);
+                if (!unmount_with_timeout(params, SIGTERM_WAIT_S, busy)) {
+                        signal_processes_using_mount(params, SIGKILL);
+                        if (!unmount_with_timeout(params, SIGKILL_WAIT_S, busy))
+                                fail_busy(params, busy);
                 }
         }
         /* For a loop device, also terminate the processes that have the device itself open. Wait one second
          * first, because udev opens the device briefly. */
         if (depth > 0)
-                terminate_and_wait(w, holders_find_device_users, 1);
-        ensure_disk_unused(w);
+                terminate_and_wait(params, holders_find_device_users, 1);
+        ensure_disk_unused(params);
 }
 
-void mount_action_stop(struct mount_params *w)
+void mount_action_stop(struct mount_params *params)
 {
         char point[PATH_MAX];
         uint64_t claim;
         dev_t mounted = mount_state_get_device(&claim);
 
-        text_copy(point, sizeof(point), w->directory);
+        text_copy(point, sizeof(point), params->directory);
         resolve_path(point);
         subtree_set_mount_point(point);
         if (mounted) {
-                w->device_number = mounted;
-                w->claim = claim;
-                layers_resolve_mount_source(w);
+                params->device_number = mounted;
+                params->claim = claim;
+                layers_resolve_mount_source(params);
         }
         /* Without a device number, the device has never existed on this node, and there is nothing to
          * unmount. */
-        if (w->device_number) {
-                if (luks_is_configured(w))
-                        layers_close_crypttab_mapping(w);
-                force_unmount(w, 0);
-                layers_close_luks_and_lvm(w);
+        if (params->device_number) {
+                if (luks_is_configured(params))
+                        layers_close_crypttab_mapping(params);
+                force_unmount(params, 0);
+                layers_close_luks_and_lvm(params);
         }
-        if (w->claim) {
-                claim_renewer_stop(w);
-                if (!mount_state_find_shared_disk_key(w))
-                        claim_release(w);
+        if (params->claim) {
+                claim_renewer_stop(params);
+                if (!mount_state_find_shared_disk_key(params))
+                        claim_release(params);
         }
         mount_state_write("");
 }

@@ -62,26 +62,26 @@ struct channel *admin_channel_connect(const struct config *c, int self, int node
                                       char why[static ADMIN_ERROR_SIZE])
 {
         struct channel_secret secrets[KEYS_MAX];
-        struct channel *w = NULL;
+        struct channel *channel = NULL;
         char text[IP_TEXT_SIZE];
 
         if (load_secrets(c, secrets, why) == 0)
                 return NULL;
         admin_fail(why, "the two nodes share no heartbeat link with IP addresses");
-        for (int link = 0; link < (int)c->link_count && !w; link++) {
+        for (int link = 0; link < (int)c->link_count && !channel; link++) {
                 const struct ip *from = config_link_local_ip(c, link, self);
                 const struct ip *to = node == self ? from : config_link_ip(c, link, node);
                 if (!from || !to || (node != self && !config_link_is_shared(c, link, self, node)))
                         continue;
                 int fd = connect_from_address(from, to, config_admin_port(c));
-                w = fd < 0 ? NULL : channel_client_handshake(fd, secrets[0].bytes, 0);
+                channel = fd < 0 ? NULL : channel_client_handshake(fd, secrets[0].bytes, 0);
                 int error = fd < 0 ? -fd : errno;
-                if (!w)
+                if (!channel)
                         admin_fail(why, "cannot connect to %s, TCP port %u: %s", ip_format(to, text),
                                    config_admin_port(c), strerror(error));
         }
         sodium_memzero(secrets, sizeof(secrets));
-        return w;
+        return channel;
 }
 
 struct channel *admin_channel_accept(const struct config *c, int fd, char why[static ADMIN_ERROR_SIZE])
@@ -93,14 +93,14 @@ struct channel *admin_channel_accept(const struct config *c, int fd, char why[st
                 close(fd);
                 return NULL;
         }
-        struct channel *w = channel_server_handshake(fd, secrets, count, &which);
-        if (!w)
+        struct channel *channel = channel_server_handshake(fd, secrets, count, &which);
+        if (!channel)
                 admin_fail(why, "%s", errno == EACCES ? "the peer has another cluster key" : strerror(errno));
         sodium_memzero(secrets, sizeof(secrets));
-        return w;
+        return channel;
 }
 
-void admin_channel_send(struct channel *w, const json_t *message)
+void admin_channel_send(struct channel *channel, const json_t *message)
 {
         char *text = json_dumps(message, JSON_COMPACT);
 
@@ -109,17 +109,17 @@ void admin_channel_send(struct channel *w, const json_t *message)
         size_t size = strlen(text);
         for (size_t done = 0, n; done < size; done += n) {
                 n = size - done < CHANNEL_MESSAGE_MAX ? size - done : CHANNEL_MESSAGE_MAX;
-                writer_put_bytes(
-                        channel_begin_message(w, done + n == size ? TAG_LAST_FRAGMENT : TAG_FRAGMENT, n),
-                        text + done, n);
-                channel_end_message(w);
+                writer_put_bytes(channel_begin_message(
+                                         channel, done + n == size ? TAG_LAST_FRAGMENT : TAG_FRAGMENT, n),
+                                 text + done, n);
+                channel_end_message(channel);
         }
-        (void)channel_flush(w);
+        (void)channel_flush(channel);
         sodium_memzero(text, size);
         free(text);
 }
 
-json_t *admin_channel_receive(struct channel *w)
+json_t *admin_channel_receive(struct channel *channel)
 {
         char *text = NULL;
         size_t size = 0, total = 0;
@@ -129,8 +129,9 @@ json_t *admin_channel_receive(struct channel *w)
 
         if (!to)
                 abort();
-        while (tag == TAG_FRAGMENT && total < MESSAGE_MAX && channel_wait_readable(w, IDLE_TIMEOUT_MS) &&
-               channel_next_message(w, &tag, &part) == 0) {
+        while (tag == TAG_FRAGMENT && total < MESSAGE_MAX &&
+               channel_wait_readable(channel, IDLE_TIMEOUT_MS) &&
+               channel_next_message(channel, &tag, &part) == 0) {
                 size_t n = reader_remaining(&part);
                 total += n > 0 ? fwrite(reader_get_bytes(&part, n), 1, n, to) : 0;
         }

@@ -16,7 +16,7 @@ struct channel *admin_channel_connect(const struct config *c, int self, int node
 struct channel *admin_channel_accept(const struct config *c, int fd, char why[static ADMIN_ERROR_SIZE]);
 
 /* Sends a message. A failure is reported by the next admin_channel_receive(). */
-void admin_channel_send(struct channel *w, const json_t *message);
+void admin_channel_send(struct channel *channel, const json_t *message);
 /* Waits for the next message. Returns NULL if the connection has failed, or if nothing arrives for five
  * minutes. */
-json_t *admin_channel_receive(struct channel *w);
+json_t *admin_channel_receive(struct channel *channel);

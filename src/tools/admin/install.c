@@ -76,40 +76,41 @@ static enum config_files_origin determine_config_files_origin(const json_t *disk
 
 /* Returns true if installing `file` would overwrite a different existing file that is not part of the present
  * configuration. */
-static bool overwrites_unrelated_file(const struct daemon_options *o, const struct local_config_files *p,
+static bool overwrites_unrelated_file(const struct daemon_options *o, const struct local_config_files *local,
                                       const json_t *file, char path[static PATH_MAX])
 {
-        return p->origin != ORIGIN_FLATTENED && !snapshot_find_file(p->disk, json_get_string(file, "name")) &&
+        return local->origin != ORIGIN_FLATTENED &&
+               !snapshot_find_file(local->disk, json_get_string(file, "name")) &&
                admin_file_differs(snapshot_file_path(o->config, file, path), file);
 }
 
 static void inspect_local_files(const struct daemon_options *o, const json_t *version,
-                                struct local_config_files *p)
+                                struct local_config_files *local)
 {
         const json_t *files = json_object_get(version_snapshot_to_install(version), "files");
         json_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
         char path[PATH_MAX];
 
-        p->disk = snapshot_from_disk(o->config);
-        p->installed = json_incref(json_object_get(marker, "snapshot"));
+        local->disk = snapshot_from_disk(o->config);
+        local->installed = json_incref(json_object_get(marker, "snapshot"));
         json_decref(marker);
-        p->origin = access(o->config, F_OK) == 0
-                            ? determine_config_files_origin(p->disk, p->installed, version)
-                            : ORIGIN_KNOWN_VERSION;
-        text_format(p->edited_path, PATH_MAX, "%s%s", o->config,
-                    json_array_size(json_object_get(p->disk, "files")) > 1 ? " or a file that it includes"
-                                                                           : "");
-        for (size_t i = 0; i < json_array_size(files) && p->origin != ORIGIN_EDITED; i++)
-                if (overwrites_unrelated_file(o, p, json_array_get(files, i), path)) {
-                        p->origin = ORIGIN_EDITED;
-                        text_copy(p->edited_path, PATH_MAX, path);
+        local->origin = access(o->config, F_OK) == 0
+                                ? determine_config_files_origin(local->disk, local->installed, version)
+                                : ORIGIN_KNOWN_VERSION;
+        text_format(local->edited_path, PATH_MAX, "%s%s", o->config,
+                    json_array_size(json_object_get(local->disk, "files")) > 1 ? " or a file that it includes"
+                                                                               : "");
+        for (size_t i = 0; i < json_array_size(files) && local->origin != ORIGIN_EDITED; i++)
+                if (overwrites_unrelated_file(o, local, json_array_get(files, i), path)) {
+                        local->origin = ORIGIN_EDITED;
+                        text_copy(local->edited_path, PATH_MAX, path);
                 }
 }
 
-static void free_local_files(struct local_config_files *p)
+static void free_local_files(struct local_config_files *local)
 {
-        json_decref(p->disk);
-        json_decref(p->installed);
+        json_decref(local->disk);
+        json_decref(local->installed);
 }
 
 /* --- checking --- */
@@ -164,26 +165,26 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
         char path[2 * PATH_SIZE],
                 *flat = admin_decode_base64(json_object_get(version_snapshot_to_install(version), "flat"));
         json_t *check = NULL;
-        struct local_config_files p;
+        struct local_config_files local;
         int error;
 
-        inspect_local_files(o, version, &p);
+        inspect_local_files(o, version, &local);
         text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_CANDIDATE_CONFIG);
-        if (p.origin == ORIGIN_EDITED && !force)
+        if (local.origin == ORIGIN_EDITED && !force)
                 admin_fail(
                         why,
                         "%s was edited on this node; merge the edit and run 'haven apply --force', which keeps "
                         "a copy of the edited files",
-                        p.edited_path);
+                        local.edited_path);
         else if ((error = file_replace(path, flat, strlen(flat), 0600)) != 0)
                 admin_fail(why, "cannot write %s: %s", path, strerror(-error));
         else
                 check = check_candidate_config(o, path, confirm, notes, why);
-        if (check && p.origin == ORIGIN_EDITED)
-                json_array_append_new(notes,
-                                      json_sprintf("--force overrides the local edit of %s", p.edited_path));
+        if (check && local.origin == ORIGIN_EDITED)
+                json_array_append_new(
+                        notes, json_sprintf("--force overrides the local edit of %s", local.edited_path));
         unlink(path);
-        free_local_files(&p);
+        free_local_files(&local);
         free(flat);
         return check;
 }
@@ -228,11 +229,11 @@ static bool back_up_file(const char *path, const json_t *version, json_t *notes,
 }
 
 static bool back_up_local_files(const struct daemon_options *o, const json_t *version,
-                                const struct local_config_files *p, json_t *notes,
+                                const struct local_config_files *local, json_t *notes,
                                 char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *target = version_snapshot_to_install(version), *old = json_object_get(p->disk, "files"),
-                     *fresh = json_object_get(target, "files");
+        const json_t *target = version_snapshot_to_install(version),
+                     *old = json_object_get(local->disk, "files"), *fresh = json_object_get(target, "files");
         char path[PATH_MAX];
         bool good = true;
 
@@ -251,13 +252,14 @@ bool install_stage_version(const struct daemon_options *o, const json_t *version
                            char why[static ADMIN_ERROR_SIZE])
 {
         const json_t *target = version_snapshot_to_install(version);
-        struct local_config_files p;
+        struct local_config_files local;
 
-        inspect_local_files(o, version, &p);
-        bool good = snapshot_files_equal(p.disk, target) ||
-                    ((p.origin < ORIGIN_EARLIER_CONFIG || back_up_local_files(o, version, &p, notes, why)) &&
+        inspect_local_files(o, version, &local);
+        bool good = snapshot_files_equal(local.disk, target) ||
+                    ((local.origin < ORIGIN_EARLIER_CONFIG ||
+                      back_up_local_files(o, version, &local, notes, why)) &&
                      admin_files_stage(o->config, target, why));
-        free_local_files(&p);
+        free_local_files(&local);
         return good;
 }
 
@@ -267,21 +269,21 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
                           char why[static ADMIN_ERROR_SIZE])
 {
         json_t *old = json_array();
-        struct local_config_files p;
+        struct local_config_files local;
 
-        inspect_local_files(o, version, &p);
-        json_array_extend(old, json_object_get(p.disk, "files"));
+        inspect_local_files(o, version, &local);
+        json_array_extend(old, json_object_get(local.disk, "files"));
         /* The main file on disk has its includes expanded, so it no longer names the old included files that
          * must be removed. Take their names from the previous configuration versions. */
-        if (p.origin == ORIGIN_FLATTENED) {
-                json_array_extend(old, json_object_get(p.installed, "files"));
+        if (local.origin == ORIGIN_FLATTENED) {
+                json_array_extend(old, json_object_get(local.installed, "files"));
                 json_array_extend(old, json_object_get(json_object_get(version, "previous"), "files"));
         }
         bool good =
-                snapshot_files_equal(p.disk, version_snapshot_to_install(version)) ||
+                snapshot_files_equal(local.disk, version_snapshot_to_install(version)) ||
                 admin_files_install_staged(o->config, version_snapshot_to_install(version), old, notes, why);
         json_decref(old);
-        free_local_files(&p);
+        free_local_files(&local);
         return good;
 }
 

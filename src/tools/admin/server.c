@@ -248,23 +248,24 @@ int admin_serve_main(const struct daemon_options *o)
         struct server s = {.options = o, .lock_fd = -1};
         char why[ADMIN_ERROR_SIZE];
         struct config *c = admin_load_running_config(o->run_dir, why);
-        struct channel *w = c ? admin_channel_accept(c, fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3), why) : NULL;
+        struct channel *channel =
+                c ? admin_channel_accept(c, fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3), why) : NULL;
 
         config_free(c);
-        if (!w) {
+        if (!channel) {
                 log_warning("rejected a connection to the administration port: %s", why);
                 return 1;
         }
         s.pending_files = json_array();
-        for (json_t *request; (request = admin_channel_receive(w)); json_decref(request)) {
+        for (json_t *request; (request = admin_channel_receive(channel)); json_decref(request)) {
                 json_t *response = dispatch_request(&s, request);
-                admin_channel_send(w, response);
+                admin_channel_send(channel, response);
                 json_decref(response);
         }
         discard_staged_version(&s);
         named_files_discard(s.pending_files);
         json_decref(s.pending_files);
-        channel_close(w);
+        channel_close(channel);
         if (s.lock_fd != -1)
                 close(s.lock_fd);
         return 0;

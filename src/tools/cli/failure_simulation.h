@@ -19,7 +19,7 @@ struct prove_scenario {
         uint32_t load[CLUSTER_NODES_MAX];        /* the part of each node's capacity that is in use */
 };
 
-typedef void prove_scenario_fn(void *user, const struct prove_scenario *c);
+typedef void prove_scenario_fn(void *user, const struct prove_scenario *scenario);
 
 /* Calls `on_case` for the case without failures, then for the failure of each node, and then for each pair of
  * nodes. A pair is reported only once if the order of the two failures makes no difference. `settings`
@@ -28,7 +28,7 @@ typedef void prove_scenario_fn(void *user, const struct prove_scenario *c);
 void prove_simulate_failures(const struct cluster_settings *settings, prove_scenario_fn *on_case, void *user);
 
 /* Returns true if the setting `initial-state` keeps the group from starting. */
-bool prove_is_group_kept_stopped(const struct prove_scenario *c, uint8_t group);
+bool prove_is_group_kept_stopped(const struct prove_scenario *scenario, uint8_t group);
 /* Returns true if the group should run but runs on no node. Always false for an `everywhere` group. */
-bool prove_is_group_down(const struct prove_scenario *c, const struct cluster_settings *settings,
+bool prove_is_group_down(const struct prove_scenario *scenario, const struct cluster_settings *settings,
                          uint8_t group);

@@ -47,18 +47,18 @@ static const char *format_endpoint(struct import *im, const struct ip *ip, uint1
         return arena_format(&im->arena, "%s%s%s:%u", six ? "[" : "", text, six ? "]" : "", port);
 }
 
-/* Keeps passwords out of the generated haven.conf. If `w` is the setting `password` and this type of health
+/* Keeps passwords out of the generated haven.conf. If `setting` is the setting `password` and this type of health
  * check also supports `password-file`, adds `password-file` instead, asks the operator to create that file,
  * and returns false. Otherwise returns true, and the caller copies the setting. */
 static bool filter_password_setting(struct ldirectord_importer *l, struct import_item *check,
-                                    const struct config_setting *w)
+                                    const struct config_setting *setting)
 {
         const struct config_setting *file;
         bool has_file = false;
 
         for (size_t i = 0; (file = schema_next_setting("check", check->title, &i));)
                 has_file |= strcmp(file->name, "password-file") == 0;
-        if (!has_file || strcmp(w->name, "password") != 0)
+        if (!has_file || strcmp(setting->name, "password") != 0)
                 return true;
         struct import_item *i = import_set_value(l->im, check, "password-file", "/etc/haven/%s-%s.password",
                                                  l->director->title, check->title);
@@ -86,21 +86,22 @@ static void convert_check(struct ldirectord_importer *l, struct import_item *in,
                                    : "";
         struct import_item *check = import_add_section(im, in, "check", kind);
         struct config_check plain = {0};
-        const struct config_setting *w;
+        const struct config_setting *setting;
         char address[IP_TEXT_SIZE];
 
         config_check_init(&plain, c->type);
         ip_format(&s->ip, address);
-        for (size_t i = 0; (w = schema_next_setting("check", kind, &i));) {
-                char *text = config_format_setting(w, &(struct setting_target){.object = (void *)c}),
-                     *usual = config_format_setting(w, &(struct setting_target){.object = &plain});
-                bool is_plain = !text || (usual && strcmp(text, usual) == 0) || w->defaults_to_host ||
-                                strcmp(w->name, "name") == 0 ||
-                                (strcmp(w->name, "port") == 0 && strcmp(text, port) == 0);
+        for (size_t i = 0; (setting = schema_next_setting("check", kind, &i));) {
+                char *text = config_format_setting(setting, &(struct setting_target){.object = (void *)c}),
+                     *usual = config_format_setting(setting, &(struct setting_target){.object = &plain});
+                bool is_plain = !text || (usual && strcmp(text, usual) == 0) || setting->defaults_to_host ||
+                                strcmp(setting->name, "name") == 0 ||
+                                (strcmp(setting->name, "port") == 0 && strcmp(text, port) == 0);
                 free(usual);
-                if (!is_plain && filter_password_setting(l, check, w)) {
+                if (!is_plain && filter_password_setting(l, check, setting)) {
                         struct value_strings values = {0};
-                        w->type->format(w, &(struct setting_target){.object = (void *)c}, &values);
+                        setting->type->format(setting, &(struct setting_target){.object = (void *)c},
+                                              &values);
                         for (size_t v = 0; v < values.count; v++) {
                                 import_warn_literal_placeholders(im, values.text[v],
                                                                  (struct input_location){l->path, 0});
@@ -113,10 +114,10 @@ static void convert_check(struct ldirectord_importer *l, struct import_item *in,
                                 if (strncmp(value, PERL_REGEX_BYTES_PREFIX, bytes) == 0)
                                         value = arena_format(&im->arena, "%s%s", PERL_REGEX_PREFIX,
                                                              value + bytes);
-                                if (w->is_list)
-                                        import_append_value(im, check, w->name, value);
+                                if (setting->is_list)
+                                        import_append_value(im, check, setting->name, value);
                                 else
-                                        import_set_value(im, check, w->name, "%s", value);
+                                        import_set_value(im, check, setting->name, "%s", value);
                         }
                         value_strings_free(&values);
                 }

@@ -48,69 +48,69 @@ struct daemon_context {
         char cluster_director[128];
 };
 
-static void notify_parent_ready(struct daemon_context *r)
+static void notify_parent_ready(struct daemon_context *context)
 {
-        if (r->ready_fd == -1)
+        if (context->ready_fd == -1)
                 return;
-        if (write(r->ready_fd, "", 1) != 1)
+        if (write(context->ready_fd, "", 1) != 1)
                 log_warning(
                         "haven-ldirectord: cannot report that the daemon is ready, because its parent process has "
                         "already exited; the daemon keeps running, and no action is needed");
-        close(r->ready_fd);
-        r->ready_fd = -1;
+        close(context->ready_fd);
+        context->ready_fd = -1;
 }
 
-static void finish_shutdown(struct daemon_context *r)
+static void finish_shutdown(struct daemon_context *context)
 {
         for (size_t i = 0; i < SIGNAL_COUNT; i++)
-                uv_close((uv_handle_t *)&r->signal[i], NULL);
-        uv_close((uv_handle_t *)&r->poll_timer, NULL);
-        uv_close((uv_handle_t *)&r->retry_timer, NULL);
-        uv_close((uv_handle_t *)&r->log_flush, NULL);
-        director_free(r->director);
-        ldirectord_remove_pid_file(r->instance);
+                uv_close((uv_handle_t *)&context->signal[i], NULL);
+        uv_close((uv_handle_t *)&context->poll_timer, NULL);
+        uv_close((uv_handle_t *)&context->retry_timer, NULL);
+        uv_close((uv_handle_t *)&context->log_flush, NULL);
+        director_free(context->director);
+        ldirectord_remove_pid_file(context->instance);
         ldirectord_mail_shutdown();
 }
 
 /* Begins the shutdown by removing the virtual services from the kernel's IPVS table, except those with
  * cleanstop=no. */
-static void begin_shutdown(struct daemon_context *r)
+static void begin_shutdown(struct daemon_context *context)
 {
-        r->state = LDIRECTORD_STOPPING;
-        uv_timer_stop(&r->retry_timer);
-        uv_timer_stop(&r->poll_timer);
-        director_stop(r->director);
+        context->state = LDIRECTORD_STOPPING;
+        uv_timer_stop(&context->retry_timer);
+        uv_timer_stop(&context->poll_timer);
+        director_stop(context->director);
 }
 
 static void on_retry_timer(uv_timer_t *timer)
 {
-        struct daemon_context *r = timer->data;
+        struct daemon_context *context = timer->data;
 
-        director_start(r->director);
+        director_start(context->director);
 }
 
 static void on_director_event(void *user, enum director_event event, const char *text)
 {
-        struct daemon_context *r = user;
+        struct daemon_context *context = user;
 
         switch (event) {
         case DIRECTOR_EV_STARTED:
-                if (r->state == LDIRECTORD_STARTING)
-                        ldirectord_run_child_instances(&r->instance->file, "start");
-                r->state = LDIRECTORD_RUNNING;
-                notify_parent_ready(r);
+                if (context->state == LDIRECTORD_STARTING)
+                        ldirectord_run_child_instances(&context->instance->file, "start");
+                context->state = LDIRECTORD_RUNNING;
+                notify_parent_ready(context);
                 break;
         case DIRECTOR_EV_START_FAILED:
                 ldirectord_log("%s, trying again", text);
-                notify_parent_ready(r);
-                uv_timer_start(&r->retry_timer, on_retry_timer, START_RETRY_MS, 0);
+                notify_parent_ready(context);
+                uv_timer_start(&context->retry_timer, on_retry_timer, START_RETRY_MS, 0);
                 break;
         case DIRECTOR_EV_STOP_FAILED:
                 ldirectord_log("%s", text);
-                r->status = 1;
-                finish_shutdown(r);
+                context->status = 1;
+                finish_shutdown(context);
                 break;
-        case DIRECTOR_EV_STOPPED: finish_shutdown(r); break;
+        case DIRECTOR_EV_STOPPED: finish_shutdown(context); break;
         case DIRECTOR_EV_MESSAGE: ldirectord_log("%s", text); break;
         case DIRECTOR_EV_TABLE_PRESENT:
         case DIRECTOR_EV_TABLE_ABSENT: break;
@@ -120,11 +120,11 @@ static void on_director_event(void *user, enum director_event event, const char 
 /* Returns the definition in ldirectord.cf of the running virtual service `planned`, or NULL. The index needs
  * a range check: if a reload ran out of memory, the parsed file is the new one while the load balancer still
  * runs the old configuration. */
-static const struct ldirectord_service *find_parsed_service(const struct daemon_context *r,
+static const struct ldirectord_service *find_parsed_service(const struct daemon_context *context,
                                                             const struct plan_service *planned)
 {
-        return planned && planned->index_in_file < r->instance->file.service_count
-                       ? &r->instance->file.service[planned->index_in_file]
+        return planned && planned->index_in_file < context->instance->file.service_count
+                       ? &context->instance->file.service[planned->index_in_file]
                        : NULL;
 }
 
@@ -134,25 +134,26 @@ static void on_ipvs_table_change(void *user, const struct lb_change *c)
                                            [LDIRECTORD_RUNNING] = "start",
                                            [LDIRECTORD_STOPPING] = "stop",
                                            [LDIRECTORD_RELOADING] = "start"};
-        struct daemon_context *r = user;
+        struct daemon_context *context = user;
         char text[LDIRECTORD_CHANGE_TEXT_SIZE];
-        const struct director_plan *p = director_get_plan(r->director);
-        const struct ldirectord_service *v = find_parsed_service(r, plan_find_service(p, &c->service->key));
+        const struct director_plan *p = director_get_plan(context->director);
+        const struct ldirectord_service *v =
+                find_parsed_service(context, plan_find_service(p, &c->service->key));
 
-        ldirectord_log("%s", ldirectord_format_table_change(c, p, tags[r->state], text));
+        ldirectord_log("%s", ldirectord_format_table_change(c, p, tags[context->state], text));
         if (c->server && v)
-                ldirectord_mail_server_change(&r->loop, &r->instance->file, v, r->state, c,
+                ldirectord_mail_server_change(&context->loop, &context->instance->file, v, context->state, c,
                                               ldirectord_is_fallback_change(c, p), text);
 }
 
 /* Writes a check result to the `monitorfile` of each service that uses the check. */
 static void on_check_result(void *user, size_t check, const struct check_result *result)
 {
-        struct daemon_context *r = user;
-        const struct director_plan *p = director_get_plan(r->director);
+        struct daemon_context *context = user;
+        const struct director_plan *p = director_get_plan(context->director);
 
         for (size_t i = 0; i < p->service_count; i++) {
-                const struct ldirectord_service *v = find_parsed_service(r, &p->service[i]);
+                const struct ldirectord_service *v = find_parsed_service(context, &p->service[i]);
                 if (!v || !v->monitorfile)
                         continue;
                 for (size_t j = 0; j < p->service[i].server_count; j++) {
@@ -183,11 +184,11 @@ static void update_child_instances(const struct ldirectord_file *f, char *const 
 }
 
 /* Reloads the configuration file. If the file is invalid, the previous configuration stays in effect. */
-static void reload_config(struct daemon_context *r)
+static void reload_config(struct daemon_context *context)
 {
         struct director_plan plan;
-        enum ldirectord_state before = r->state;
-        struct ldirectord_file *f = &r->instance->file;
+        enum ldirectord_state before = context->state;
+        struct ldirectord_file *f = &context->instance->file;
         char **old = f->execute;
         size_t old_count = f->execute_count;
 
@@ -195,25 +196,25 @@ static void reload_config(struct daemon_context *r)
          * compares it with the new list. */
         f->execute = NULL;
         f->execute_count = 0;
-        if (ldirectord_load_config(r->instance, false) < 0) {
+        if (ldirectord_load_config(context->instance, false) < 0) {
                 f->execute = old;
                 f->execute_count = old_count;
                 return;
         }
-        r->state = before == LDIRECTORD_RUNNING ? LDIRECTORD_RELOADING : before;
-        ldirectord_log_open(r->instance);
-        plan = r->instance->plan;
-        r->instance->plan = (struct director_plan){0};
-        if (director_set_plan(r->director, &plan) < 0)
+        context->state = before == LDIRECTORD_RUNNING ? LDIRECTORD_RELOADING : before;
+        ldirectord_log_open(context->instance);
+        plan = context->instance->plan;
+        context->instance->plan = (struct director_plan){0};
+        if (director_set_plan(context->director, &plan) < 0)
                 ldirectord_log(
                         "out of memory while applying the new configuration; the previous configuration stays in effect");
         update_child_instances(f, old, old_count);
         for (size_t i = 0; i < old_count; i++)
                 free(old[i]);
         free(old);
-        r->poll_interval_ms = (uint64_t)f->common.checkinterval * 1000;
-        uv_timer_set_repeat(&r->poll_timer, r->poll_interval_ms);
-        r->state = before;
+        context->poll_interval_ms = (uint64_t)f->common.checkinterval * 1000;
+        uv_timer_set_repeat(&context->poll_timer, context->poll_interval_ms);
+        context->state = before;
 }
 
 static void on_callback_exit(void *user, int status)
@@ -228,12 +229,12 @@ static void on_callback_exit(void *user, int status)
                                child_status_format(status, text));
 }
 
-static void run_config_change_callback(struct daemon_context *r)
+static void run_config_change_callback(struct daemon_context *context)
 {
         static char *environment[] = {CHILD_PATH_VARIABLE, NULL};
-        char *argv[] = {r->instance->file.callback, r->instance->config, NULL};
+        char *argv[] = {context->instance->file.callback, context->instance->config, NULL};
         struct child *child;
-        const struct child_setup setup = {.loop = &r->loop,
+        const struct child_setup setup = {.loop = &context->loop,
                                           .argv = argv,
                                           .environment = environment,
                                           .stdin_fd = -1,
@@ -241,25 +242,26 @@ static void run_config_change_callback(struct daemon_context *r)
                                           .on_exit = on_callback_exit};
         int error;
 
-        if (!r->instance->file.callback || access(r->instance->file.callback, X_OK) == -1)
+        if (!context->instance->file.callback || access(context->instance->file.callback, X_OK) == -1)
                 return;
         error = child_start(&setup, &child);
         if (error)
                 ldirectord_log("cannot run the program %s, named by the 'callback' directive: %s",
-                               r->instance->file.callback, strerror(-error));
+                               context->instance->file.callback, strerror(-error));
 }
 
 /* Returns whether the server is down and all of its checks have produced a result. */
-static bool is_server_confirmed_down(const struct daemon_context *r, const struct plan_service *p,
+static bool is_server_confirmed_down(const struct daemon_context *context, const struct plan_service *p,
                                      size_t service, size_t server)
 {
         struct check_result result;
         char text[REASON_TEXT_SIZE];
 
-        if (farm_server_state(director_get_farm(r->director), service, server) != SERVER_DOWN)
+        if (farm_server_state(director_get_farm(context->director), service, server) != SERVER_DOWN)
                 return false;
         for (size_t k = 0; k < p->server[server].check_count; k++)
-                if (!director_get_check_result(r->director, p->server[server].check[k], &result, text) ||
+                if (!director_get_check_result(context->director, p->server[server].check[k], &result,
+                                               text) ||
                     result.state == CHECK_STATE_UNKNOWN)
                         return false;
         return true;
@@ -267,20 +269,21 @@ static bool is_server_confirmed_down(const struct daemon_context *r, const struc
 
 /* Sends mail about real servers that have been down from the start. Mail is normally triggered by removing a
  * server from the IPVS table, but these servers were never in that table. */
-static void mail_initially_down_servers(const struct daemon_context *r)
+static void mail_initially_down_servers(const struct daemon_context *context)
 {
-        const struct director_plan *p = director_get_plan(r->director);
+        const struct director_plan *p = director_get_plan(context->director);
 
         /* Do nothing while changes to the IPVS table are pending. One of them might remove a failed server,
          * which triggers a mail of its own. */
-        if (director_has_pending_changes(r->director))
+        if (director_has_pending_changes(context->director))
                 return;
         for (size_t i = 0; i < p->service_count; i++) {
-                const struct ldirectord_service *v = find_parsed_service(r, &p->service[i]);
+                const struct ldirectord_service *v = find_parsed_service(context, &p->service[i]);
                 for (size_t j = 0; v && v->common.emailalert && j < p->service[i].server_count; j++)
-                        if (is_server_confirmed_down(r, &p->service[i], i, j))
-                                ldirectord_mail_initially_down(r->poll_timer.loop, &r->instance->file, v,
-                                                               r->state, &p->service[i].server[j].real);
+                        if (is_server_confirmed_down(context, &p->service[i], i, j))
+                                ldirectord_mail_initially_down(context->poll_timer.loop,
+                                                               &context->instance->file, v, context->state,
+                                                               &p->service[i].server[j].real);
         }
 }
 
@@ -289,61 +292,63 @@ static void mail_initially_down_servers(const struct daemon_context *r)
 
 static void query_havend_in_worker(uv_work_t *question)
 {
-        struct daemon_context *r = question->data;
+        struct daemon_context *context = question->data;
 
-        r->havend_usage = ldirectord_query_havend_config_use(r->instance->config, r->cluster_director);
+        context->havend_usage =
+                ldirectord_query_havend_config_use(context->instance->config, context->cluster_director);
 }
 
 static void on_havend_reply(uv_work_t *question, int status)
 {
-        struct daemon_context *r = question->data;
+        struct daemon_context *context = question->data;
 
-        r->query_pending = false;
-        if (status < 0 || r->state == LDIRECTORD_STOPPING ||
-            (r->havend_usage != HAVEND_USAGE_ACTIVE && r->havend_usage != HAVEND_USAGE_STANDBY))
+        context->query_pending = false;
+        if (status < 0 || context->state == LDIRECTORD_STOPPING ||
+            (context->havend_usage != HAVEND_USAGE_ACTIVE && context->havend_usage != HAVEND_USAGE_STANDBY))
                 return;
-        ldirectord_log("%s is now used by haven's %s; this daemon is exiting", r->instance->config,
-                       r->cluster_director);
-        if (r->havend_usage == HAVEND_USAGE_STANDBY) {
-                begin_shutdown(r);
+        ldirectord_log("%s is now used by haven's %s; this daemon is exiting", context->instance->config,
+                       context->cluster_director);
+        if (context->havend_usage == HAVEND_USAGE_STANDBY) {
+                begin_shutdown(context);
                 return;
         }
-        r->state = LDIRECTORD_STOPPING;
+        context->state = LDIRECTORD_STOPPING;
         /* Leave the IPVS table in place, because havend's load balancer now manages it. */
-        finish_shutdown(r);
+        finish_shutdown(context);
 }
 
-static void ask_if_havend_uses_config(struct daemon_context *r)
+static void ask_if_havend_uses_config(struct daemon_context *context)
 {
-        if (r->query_pending || !ldirectord_is_havend_running())
+        if (context->query_pending || !ldirectord_is_havend_running())
                 return;
-        r->havend_query.data = r;
-        r->query_pending =
-                uv_queue_work(&r->loop, &r->havend_query, query_havend_in_worker, on_havend_reply) == 0;
+        context->havend_query.data = context;
+        context->query_pending = uv_queue_work(&context->loop, &context->havend_query, query_havend_in_worker,
+                                               on_havend_reply) == 0;
 }
 
 static void on_poll_timer(uv_timer_t *timer)
 {
-        struct daemon_context *r = timer->data;
-        uint32_t digest = ldirectord_config_digest(r->instance);
+        struct daemon_context *context = timer->data;
+        uint32_t digest = ldirectord_config_digest(context->instance);
 
-        ask_if_havend_uses_config(r);
-        mail_initially_down_servers(r);
-        ldirectord_mail_reminders(&r->loop, &r->instance->file, r->state);
-        if (digest == 0 || digest == r->handled_digest)
+        ask_if_havend_uses_config(context);
+        mail_initially_down_servers(context);
+        ldirectord_mail_reminders(&context->loop, &context->instance->file, context->state);
+        if (digest == 0 || digest == context->handled_digest)
                 return;
-        if (digest != r->pending_digest) {
-                r->pending_digest = digest;
-                uv_timer_start(&r->poll_timer, on_poll_timer, CONFIG_DEBOUNCE_MS, r->poll_interval_ms);
+        if (digest != context->pending_digest) {
+                context->pending_digest = digest;
+                uv_timer_start(&context->poll_timer, on_poll_timer, CONFIG_DEBOUNCE_MS,
+                               context->poll_interval_ms);
                 return;
         }
-        r->handled_digest = digest;
-        ldirectord_log("Configuration file '%s' has changed on disk", r->instance->config);
-        ldirectord_log(r->instance->file.autoreload ? " - reread new configuration"
-                                                    : " - ignore new configuration");
-        if (r->instance->file.autoreload)
-                reload_config(r);
-        run_config_change_callback(r);
+        context->handled_digest = digest;
+        ldirectord_log("Configuration file '%s' has changed on disk", context->instance->config);
+        ldirectord_log(context->instance->file.autoreload ? " - reread new configuration"
+                                                          : " - ignore new configuration");
+        if (context->instance->file.autoreload)
+                reload_config(context);
+        run_config_change_callback(context);
 }
 
 static void on_loop_prepare(uv_prepare_t *handle)
@@ -354,32 +359,32 @@ static void on_loop_prepare(uv_prepare_t *handle)
 
 static void on_signal(uv_signal_t *handle, int number)
 {
-        struct daemon_context *r = handle->data;
+        struct daemon_context *context = handle->data;
 
         if (number == SIGHUP) {
                 ldirectord_log("Reloading configuration");
-                reload_config(r);
+                reload_config(context);
                 return;
         }
-        if (r->state == LDIRECTORD_STOPPING)
+        if (context->state == LDIRECTORD_STOPPING)
                 return;
-        ldirectord_run_child_instances(&r->instance->file, "stop");
-        begin_shutdown(r);
+        ldirectord_run_child_instances(&context->instance->file, "stop");
+        begin_shutdown(context);
 }
 
-static int init_daemon(struct daemon_context *r)
+static int init_daemon(struct daemon_context *context)
 {
         char checker[PATH_SIZE], keep[LDIRECTORD_PATH_SIZE];
-        struct director_setup setup = {.loop = &r->loop,
-                                       .name = r->instance->name,
+        struct director_setup setup = {.loop = &context->loop,
+                                       .name = context->instance->name,
                                        .checker_path = checker,
                                        .state_prefix = keep,
                                        .allow_keep_on_stop = true,
                                        .on_event = on_director_event,
                                        .on_change = on_ipvs_table_change,
                                        .on_check_result = on_check_result,
-                                       .user = r};
-        struct director_plan plan = r->instance->plan;
+                                       .user = context};
+        struct director_plan plan = context->instance->plan;
         int error = path_find_program("haven-checker", checker);
 
         if (error)
@@ -387,45 +392,47 @@ static int init_daemon(struct daemon_context *r)
         if (mkdir(RUN_DIRECTORY, 0755) == -1 && errno != EEXIST)
                 log_warning("haven-ldirectord: cannot create directory %s: %s", RUN_DIRECTORY,
                             strerror(errno));
-        snprintf(keep, sizeof(keep), "%s/%s", RUN_DIRECTORY, r->instance->name);
-        r->instance->plan = (struct director_plan){0};
-        return director_new(&setup, &plan, &r->director);
+        snprintf(keep, sizeof(keep), "%s/%s", RUN_DIRECTORY, context->instance->name);
+        context->instance->plan = (struct director_plan){0};
+        return director_new(&setup, &plan, &context->director);
 }
 
-int ldirectord_run_daemon(struct ldirectord_instance *s, int ready)
+int ldirectord_run_daemon(struct ldirectord_instance *instance, int ready)
 {
-        struct daemon_context r = {.instance = s, .state = LDIRECTORD_STARTING, .ready_fd = ready};
-        int error = uv_loop_init(&r.loop);
+        struct daemon_context context = {
+                .instance = instance, .state = LDIRECTORD_STARTING, .ready_fd = ready};
+        int error = uv_loop_init(&context.loop);
 
         signal(SIGPIPE, SIG_IGN);
-        ldirectord_log_open(s);
+        ldirectord_log_open(instance);
         ldirectord_log("Starting haven's stand-in for ldirectord %s with pid: %d", HAVEN_VERSION,
                        (int)getpid());
         if (!error)
-                error = init_daemon(&r);
+                error = init_daemon(&context);
         if (error) {
                 ldirectord_log("cannot start the load balancer: %s", strerror(-error));
                 ldirectord_log_flush();
                 return 1;
         }
         for (size_t i = 0; i < SIGNAL_COUNT; i++) {
-                uv_signal_init(&r.loop, &r.signal[i]);
-                r.signal[i].data = &r;
-                uv_signal_start(&r.signal[i], on_signal, handled_signals[i]);
+                uv_signal_init(&context.loop, &context.signal[i]);
+                context.signal[i].data = &context;
+                uv_signal_start(&context.signal[i], on_signal, handled_signals[i]);
         }
-        uv_timer_init(&r.loop, &r.poll_timer);
-        uv_timer_init(&r.loop, &r.retry_timer);
-        r.poll_timer.data = r.retry_timer.data = &r;
-        uv_prepare_init(&r.loop, &r.log_flush);
-        uv_prepare_start(&r.log_flush, on_loop_prepare);
-        r.handled_digest = s->digest;
-        r.poll_interval_ms = (uint64_t)s->file.common.checkinterval * 1000;
-        uv_timer_start(&r.poll_timer, on_poll_timer, r.poll_interval_ms, r.poll_interval_ms);
-        director_start(r.director);
-        uv_run(&r.loop, UV_RUN_DEFAULT);
-        uv_loop_close(&r.loop);
-        notify_parent_ready(&r);
-        ldirectord_log("Exiting with exit_status %d", r.status);
+        uv_timer_init(&context.loop, &context.poll_timer);
+        uv_timer_init(&context.loop, &context.retry_timer);
+        context.poll_timer.data = context.retry_timer.data = &context;
+        uv_prepare_init(&context.loop, &context.log_flush);
+        uv_prepare_start(&context.log_flush, on_loop_prepare);
+        context.handled_digest = instance->digest;
+        context.poll_interval_ms = (uint64_t)instance->file.common.checkinterval * 1000;
+        uv_timer_start(&context.poll_timer, on_poll_timer, context.poll_interval_ms,
+                       context.poll_interval_ms);
+        director_start(context.director);
+        uv_run(&context.loop, UV_RUN_DEFAULT);
+        uv_loop_close(&context.loop);
+        notify_parent_ready(&context);
+        ldirectord_log("Exiting with exit_status %d", context.status);
         ldirectord_log_flush();
-        return r.status;
+        return context.status;
 }

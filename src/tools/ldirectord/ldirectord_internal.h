@@ -30,15 +30,15 @@ struct ldirectord_instance {
 
 /* Reads the configuration file, and replaces `file`, `plan` and `digest`. Returns 0, or -EINVAL with nothing
  * changed. Errors go to standard error if `to_stderr` is set, and otherwise to the log. */
-int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr);
+int ldirectord_load_config(struct ldirectord_instance *instance, bool to_stderr);
 /* Returns a hash of the configuration file's current contents, or 0 if the file is unreadable. */
-uint32_t ldirectord_config_digest(const struct ldirectord_instance *s);
+uint32_t ldirectord_config_digest(const struct ldirectord_instance *instance);
 /* Runs the daemon, and returns its exit status. `ready` is a pipe to the parent process, or -1. One byte is
  * written to the pipe after the first attempt to set up the kernel's IPVS table. */
-int ldirectord_run_daemon(struct ldirectord_instance *s, int ready);
+int ldirectord_run_daemon(struct ldirectord_instance *instance, int ready);
 /* Removes this daemon's pid file once it no longer manages the IPVS table. A new daemon can then start, even
  * while this one is still delivering mail. */
-void ldirectord_remove_pid_file(const struct ldirectord_instance *s);
+void ldirectord_remove_pid_file(const struct ldirectord_instance *instance);
 /* Runs haven-ldirectord with a `command` such as "start" for another configuration file, which an `execute`
  * line names, and waits for it. Returns its exit status, or a nonzero value if it could not run. */
 int ldirectord_run_child_instance(const char *config, const char *command);
@@ -49,7 +49,7 @@ void ldirectord_run_child_instances(const struct ldirectord_file *f, const char 
 /* Selects the log destination: standard error with `debug`, standard output if ldirectord.cf has the
  * directive `supervised`, and otherwise the file or syslog facility that `logfile` names. Must be called
  * again after each ldirectord_load_config(). */
-void ldirectord_log_open(const struct ldirectord_instance *s);
+void ldirectord_log_open(const struct ldirectord_instance *instance);
 void ldirectord_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Flushes the lines that are buffered for the log file. Must be called before the process waits, forks or
  * exits. */

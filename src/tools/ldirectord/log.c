@@ -46,14 +46,14 @@ static int parse_syslog_facility(const char *name)
         return LOG_DAEMON;
 }
 
-void ldirectord_log_open(const struct ldirectord_instance *s)
+void ldirectord_log_open(const struct ldirectord_instance *instance)
 {
-        const char *to = s->file.logfile ? s->file.logfile : "/var/log/ldirectord.log";
+        const char *to = instance->file.logfile ? instance->file.logfile : "/var/log/ldirectord.log";
 
         ldirectord_log_flush();
         logger.pid = getpid();
-        text_copy(logger.name, sizeof(logger.name), s->name);
-        logger.stream = s->debug ? stderr : s->file.supervised ? stdout : NULL;
+        text_copy(logger.name, sizeof(logger.name), instance->name);
+        logger.stream = instance->debug ? stderr : instance->file.supervised ? stdout : NULL;
         text_copy(logger.path, sizeof(logger.path), to[0] == '/' ? to : "");
         if (to[0] != '/') {
                 closelog();

@@ -42,11 +42,11 @@ static struct {
 
 static struct queued_mail *dequeue_mail(void)
 {
-        struct queued_mail *l = mail_queue.first;
+        struct queued_mail *mail = mail_queue.first;
 
-        mail_queue.first = l->next;
+        mail_queue.first = mail->next;
         mail_queue.count--;
-        return l;
+        return mail;
 }
 
 static void send_next_mail(void);
@@ -76,15 +76,15 @@ static void on_mailer_exit(void *user, int status)
 
 /* Starts the mail program. The text is passed in an in-memory file, because a pipe might not hold all of
  * it. */
-static int spawn_mailer(const struct queued_mail *l)
+static int spawn_mailer(const struct queued_mail *mail)
 {
         static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
         char program[PATH_SIZE], *by_server[] = {program, (char *)"mail", NULL},
                                  *by_sendmail[] = {(char *)SENDMAIL_PATH, (char *)"-t", (char *)"-i", NULL};
-        int error = l->use_smtp ? path_find_program("haven-alert", program) : 0;
+        int error = mail->use_smtp ? path_find_program("haven-alert", program) : 0;
         int fd = error ? -1 : memfd_create("mail", MFD_CLOEXEC);
         const struct child_setup setup = {.loop = mail_queue.loop,
-                                          .argv = l->use_smtp ? by_server : by_sendmail,
+                                          .argv = mail->use_smtp ? by_server : by_sendmail,
                                           .environment = environment,
                                           .stdin_fd = fd,
                                           .extra_fd = -1,
@@ -92,7 +92,7 @@ static int spawn_mailer(const struct queued_mail *l)
 
         if (fd == -1)
                 return error ? error : -errno;
-        bool whole = write(fd, l->text, strlen(l->text)) == (ssize_t)strlen(l->text) &&
+        bool whole = write(fd, mail->text, strlen(mail->text)) == (ssize_t)strlen(mail->text) &&
                      lseek(fd, 0, SEEK_SET) == 0;
         error = whole ? child_start(&setup, &mail_queue.child) : -EIO;
         close(fd);
@@ -104,9 +104,9 @@ static int spawn_mailer(const struct queued_mail *l)
 static void send_next_mail(void)
 {
         while (mail_queue.first && !mail_queue.child) {
-                struct queued_mail *l = dequeue_mail();
-                int error = spawn_mailer(l);
-                free(l);
+                struct queued_mail *mail = dequeue_mail();
+                int error = spawn_mailer(mail);
+                free(mail);
                 if (error)
                         ldirectord_log("cannot send mail: %s", strerror(-error));
         }
@@ -122,10 +122,10 @@ static void send_next_mail(void)
 static void ldirectord_mail_enqueue(uv_loop_t *loop, bool by_server, const char *text)
 {
         size_t size = strlen(text) + 1;
-        struct queued_mail *l = malloc(sizeof(*l) + size);
+        struct queued_mail *mail = malloc(sizeof(*mail) + size);
 
         assert(!mail_queue.ending);
-        if (!l) {
+        if (!mail) {
                 ldirectord_log("cannot send mail: %s", strerror(ENOMEM));
                 return;
         }
@@ -133,14 +133,14 @@ static void ldirectord_mail_enqueue(uv_loop_t *loop, bool by_server, const char 
                 ldirectord_log("the mail queue is full; discarding the oldest mail");
                 free(dequeue_mail());
         }
-        l->next = NULL;
-        l->use_smtp = by_server;
-        memcpy(l->text, text, size);
+        mail->next = NULL;
+        mail->use_smtp = by_server;
+        memcpy(mail->text, text, size);
         if (mail_queue.first)
-                mail_queue.last->next = l;
+                mail_queue.last->next = mail;
         else
-                mail_queue.first = l;
-        mail_queue.last = l;
+                mail_queue.first = mail;
+        mail_queue.last = mail;
         mail_queue.count++;
         if (!mail_queue.loop)
                 uv_timer_init(loop, &mail_queue.limit);

@@ -70,14 +70,14 @@ static bool is_regular_file(const char *path)
         return stat(path, &st) == 0 && S_ISREG(st.st_mode);
 }
 
-static bool find_config(struct ldirectord_instance *s, const char *given)
+static bool find_config(struct ldirectord_instance *instance, const char *given)
 {
         static const char *const places[] = {"/etc/ha.d/%s", "/etc/ha.d/conf/%s", "%s"};
         char path[LDIRECTORD_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
                 snprintf(path, sizeof(path), i == 2 ? "%s" : i ? "/etc/ha.d/conf/%s" : "/etc/ha.d/%s", given);
-                if (is_regular_file(path) && path_make_absolute(path, s->config) == 0)
+                if (is_regular_file(path) && path_make_absolute(path, instance->config) == 0)
                         return true;
         }
         fprintf(stderr, "Config file %s not found\n", given);
@@ -132,20 +132,20 @@ static int check_appendable(void *user, const char *path)
         return 0;
 }
 
-uint32_t ldirectord_config_digest(const struct ldirectord_instance *s)
+uint32_t ldirectord_config_digest(const struct ldirectord_instance *instance)
 {
         struct ldirectord_error error;
         uint32_t digest;
         char *text;
 
-        plan_read_file(s->config, &text, &digest, &error);
+        plan_read_file(instance->config, &text, &digest, &error);
         free(text);
         return digest;
 }
 
-int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr)
+int ldirectord_load_config(struct ldirectord_instance *instance, bool to_stderr)
 {
-        struct diagnostic_context reader = {.instance = s, .to_stderr = to_stderr};
+        struct diagnostic_context reader = {.instance = instance, .to_stderr = to_stderr};
         const struct ldirectord_callbacks lookup = {.resolve_host = resolve_host,
                                                     .resolve_port = plan_parser_callbacks("").resolve_port,
                                                     .check_writable = check_appendable,
@@ -156,7 +156,7 @@ int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr)
         struct director_plan plan = {0};
         uint32_t digest;
         char *text;
-        int error = plan_read_file(s->config, &text, &digest, &parse_error);
+        int error = plan_read_file(instance->config, &text, &digest, &parse_error);
 
         if (!error)
                 error = ldirectord_parse(text, &lookup, &file, &parse_error);
@@ -173,11 +173,11 @@ int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr)
                 print_diagnostic(
                         &reader, "Warning", 0,
                         "maintenance directory does not exist (directive 'maintenancedir'); create it to be able to put real servers into maintenance");
-        ldirectord_free(&s->file);
-        plan_free(&s->plan);
-        s->file = file;
-        s->plan = plan;
-        s->digest = digest;
+        ldirectord_free(&instance->file);
+        plan_free(&instance->plan);
+        instance->file = file;
+        instance->plan = plan;
+        instance->digest = digest;
         return 0;
 }
 
@@ -185,12 +185,12 @@ int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr)
 
 /* Returns the PID in the pid file if that process is haven-ldirectord or the original ldirectord. Returns 0
  * if there is no pid file, and -1 if the file is stale. */
-static pid_t find_daemon_pid(const struct ldirectord_instance *s)
+static pid_t find_daemon_pid(const struct ldirectord_instance *instance)
 {
         char text[32] = "", path[64], command[512];
         long pid;
 
-        if (file_read(s->pid_path, text, sizeof(text) - 1) < 0)
+        if (file_read(instance->pid_path, text, sizeof(text) - 1) < 0)
                 return 0;
         pid = strtol(text, NULL, 10);
         if (pid <= 1)
@@ -200,10 +200,10 @@ static pid_t find_daemon_pid(const struct ldirectord_instance *s)
         return n > 0 && memmem(command, (size_t)n, "ldirectord", strlen("ldirectord")) ? (pid_t)pid : -1;
 }
 
-void ldirectord_remove_pid_file(const struct ldirectord_instance *s)
+void ldirectord_remove_pid_file(const struct ldirectord_instance *instance)
 {
-        if (find_daemon_pid(s) == getpid())
-                unlink(s->pid_path);
+        if (find_daemon_pid(instance) == getpid())
+                unlink(instance->pid_path);
 }
 
 /* Runs a program in the foreground with this process's environment, and waits for it. Returns its exit
@@ -230,16 +230,17 @@ void ldirectord_run_child_instances(const struct ldirectord_file *f, const char 
                 ldirectord_run_child_instance(f->execute[i], command);
 }
 
-static int print_status(const struct ldirectord_instance *s, pid_t pid)
+static int print_status(const struct ldirectord_instance *instance, pid_t pid)
 {
         if (pid > 0) {
-                fprintf(stderr, "ldirectord for %s is running with pid: %d\n", s->config, (int)pid);
-                ldirectord_run_child_instances(&s->file, "status");
+                fprintf(stderr, "ldirectord for %s is running with pid: %d\n", instance->config, (int)pid);
+                ldirectord_run_child_instances(&instance->file, "status");
                 return EXIT_OK;
         }
         if (pid == -1)
-                fprintf(stderr, "ldirectord stale pid file %s for %s\n", s->pid_path, s->config);
-        printf("ldirectord is stopped for %s\n", s->config);
+                fprintf(stderr, "ldirectord stale pid file %s for %s\n", instance->pid_path,
+                        instance->config);
+        printf("ldirectord is stopped for %s\n", instance->config);
         return pid == -1 ? EXIT_ERROR : EXIT_STOPPED;
 }
 
@@ -255,9 +256,9 @@ static int wait_for_daemon_ready(int from, pid_t child)
         return status > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_ERROR;
 }
 
-static bool write_pid_file(const struct ldirectord_instance *s)
+static bool write_pid_file(const struct ldirectord_instance *instance)
 {
-        FILE *file = fopen(s->pid_path, "we");
+        FILE *file = fopen(instance->pid_path, "we");
         bool written = file && fprintf(file, "%d\n", (int)getpid()) > 0;
 
         return (file ? fclose(file) == 0 : false) && written;
@@ -294,15 +295,15 @@ static bool has_ipvs(void)
         return !error;
 }
 
-static int start_daemon(struct ldirectord_instance *s)
+static int start_daemon(struct ldirectord_instance *instance)
 {
         int ready[2];
 
         if (!has_ipvs())
                 return EXIT_ERROR;
-        if (s->debug || s->file.supervised) {
-                log_open("haven-ldirectord", true, s->debug ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING);
-                return ldirectord_run_daemon(s, -1);
+        if (instance->debug || instance->file.supervised) {
+                log_open("haven-ldirectord", true, instance->debug ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING);
+                return ldirectord_run_daemon(instance, -1);
         }
         if (pipe2(ready, O_CLOEXEC) == -1)
                 return EXIT_ERROR;
@@ -315,8 +316,8 @@ static int start_daemon(struct ldirectord_instance *s)
         }
         close(ready[0]);
         setsid();
-        if (!write_pid_file(s)) {
-                fprintf(stderr, "Can not open %s: %m\n", s->pid_path);
+        if (!write_pid_file(instance)) {
+                fprintf(stderr, "Can not open %s: %m\n", instance->pid_path);
                 return EXIT_ERROR;
         }
         redirect_stdio_to_null();
@@ -324,33 +325,33 @@ static int start_daemon(struct ldirectord_instance *s)
                 log_warning(
                         "haven-ldirectord: cannot change the working directory to /: %m; the daemon continues in the current directory");
         log_open("haven-ldirectord", false, LOG_LEVEL_WARNING);
-        int status = ldirectord_run_daemon(s, ready[1]);
-        ldirectord_remove_pid_file(s);
+        int status = ldirectord_run_daemon(instance, ready[1]);
+        ldirectord_remove_pid_file(instance);
         return status;
 }
 
-static void wait_for_daemon_exit(const struct ldirectord_instance *s, pid_t pid)
+static void wait_for_daemon_exit(const struct ldirectord_instance *instance, pid_t pid)
 {
-        while (access(s->pid_path, F_OK) == 0 && kill(pid, 0) == 0)
+        while (access(instance->pid_path, F_OK) == 0 && kill(pid, 0) == 0)
                 usleep(50000);
 }
 
-static int execute_command(struct ldirectord_instance *s, enum init_script_command order)
+static int execute_command(struct ldirectord_instance *instance, enum init_script_command order)
 {
-        pid_t pid = find_daemon_pid(s);
+        pid_t pid = find_daemon_pid(instance);
         bool runs = pid > 0;
 
         switch (order) {
-        case INIT_COMMAND_START: return runs ? EXIT_OK : start_daemon(s);
+        case INIT_COMMAND_START: return runs ? EXIT_OK : start_daemon(instance);
         case INIT_COMMAND_STOP: return !runs || kill(pid, SIGTERM) == 0 ? EXIT_OK : EXIT_ERROR;
         case INIT_COMMAND_RESTART:
         case INIT_COMMAND_TRY_RESTART:
                 if (runs && kill(pid, SIGTERM) == 0)
-                        wait_for_daemon_exit(s, pid);
-                return runs || order == INIT_COMMAND_RESTART ? start_daemon(s) : EXIT_OK;
+                        wait_for_daemon_exit(instance, pid);
+                return runs || order == INIT_COMMAND_RESTART ? start_daemon(instance) : EXIT_OK;
         case INIT_COMMAND_RELOAD:
         case INIT_COMMAND_FORCE_RELOAD: return runs && kill(pid, SIGHUP) == 0 ? EXIT_OK : EXIT_ERROR;
-        case INIT_COMMAND_STATUS: return print_status(s, pid);
+        case INIT_COMMAND_STATUS: return print_status(instance, pid);
         }
         return EXIT_ERROR;
 }
@@ -358,24 +359,27 @@ static int execute_command(struct ldirectord_instance *s, enum init_script_comma
 /* Handles a command such as "start" for an ldirectord.cf that a load balancer in havend already uses. Never
  * starts, stops or reloads anything. Prints the status, or tells the operator which haven command to use
  * instead. Returns the exit status. */
-static int handle_cluster_managed_config(const struct ldirectord_instance *s, enum init_script_command order,
-                                         enum havend_config_usage answer, const char *who)
+static int handle_cluster_managed_config(const struct ldirectord_instance *instance,
+                                         enum init_script_command order, enum havend_config_usage answer,
+                                         const char *who)
 {
         bool active = answer == HAVEND_USAGE_ACTIVE;
 
         if (answer == HAVEND_USAGE_UNKNOWN) {
-                fprintf(stderr, "no action taken: cannot determine whether havend uses %s%s%s\n", s->config,
-                        who[0] ? ": " : "", who);
+                fprintf(stderr, "no action taken: cannot determine whether havend uses %s%s%s\n",
+                        instance->config, who[0] ? ": " : "", who);
                 return EXIT_ERROR;
         }
         switch (order) {
         case INIT_COMMAND_STATUS:
                 fprintf(active ? stderr : stdout, "ldirectord %s for %s: haven's %s is %s here\n",
-                        active ? "is running" : "is stopped", s->config, who, active ? "active" : "standby");
+                        active ? "is running" : "is stopped", instance->config, who,
+                        active ? "active" : "standby");
                 return active ? EXIT_OK : EXIT_STOPPED;
         case INIT_COMMAND_RELOAD:
         case INIT_COMMAND_FORCE_RELOAD:
-                fprintf(stderr, "%s is used by haven's %s; run 'haven reload' instead\n", s->config, who);
+                fprintf(stderr, "%s is used by haven's %s; run 'haven reload' instead\n", instance->config,
+                        who);
                 return EXIT_ERROR;
         case INIT_COMMAND_START:
                 if (active)
@@ -390,7 +394,7 @@ static int handle_cluster_managed_config(const struct ldirectord_instance *s, en
         }
         fprintf(stderr,
                 "%s is used by haven's %s; run 'haven start', 'haven stop' or 'haven move' for that group instead\n",
-                s->config, who);
+                instance->config, who);
         return EXIT_ERROR;
 }
 
@@ -400,7 +404,7 @@ int main(int argc, char **argv)
                                               {"help", no_argument, NULL, 'h'},
                                               {"version", no_argument, NULL, 'v'},
                                               {0}};
-        static struct ldirectord_instance s;
+        static struct ldirectord_instance instance;
         char who[128] = "";
         enum init_script_command order;
         int option;
@@ -417,29 +421,31 @@ int main(int argc, char **argv)
                 }
                 if (option != 'd')
                         return usage();
-                s.debug = true;
+                instance.debug = true;
         }
         if (argc - optind < 1 || argc - optind > 2 || !parse_command(argv[argc - 1], &order))
                 return usage();
         const char *given = argc - optind == 2 ? argv[optind] : "ldirectord.cf";
         const char *slash = strrchr(given, '/');
-        text_copy(s.name, sizeof(s.name), argc - optind == 2 ? (slash ? slash + 1 : given) : "ldirectord");
-        snprintf(s.pid_path, sizeof(s.pid_path), "/var/run/ldirectord.%s.pid", s.name);
+        text_copy(instance.name, sizeof(instance.name),
+                  argc - optind == 2 ? (slash ? slash + 1 : given) : "ldirectord");
+        snprintf(instance.pid_path, sizeof(instance.pid_path), "/var/run/ldirectord.%s.pid", instance.name);
         log_open("haven-ldirectord", true, LOG_LEVEL_WARNING);
-        if (!find_config(&s, given))
+        if (!find_config(&instance, given))
                 return EXIT_ERROR;
         /* The "stop" command works even if the configuration file is invalid. It needs only the pid file,
          * because the running daemon cleans up the IPVS table using the configuration in its memory. */
-        if (ldirectord_load_config(&s, true) == 0)
-                ldirectord_log_open(&s);
+        if (ldirectord_load_config(&instance, true) == 0)
+                ldirectord_log_open(&instance);
         else if (order != INIT_COMMAND_STOP)
                 return EXIT_CONFIG_ERROR;
-        bool runs = find_daemon_pid(&s) > 0;
+        bool runs = find_daemon_pid(&instance) > 0;
         enum havend_config_usage answer =
-                runs ? HAVEND_USAGE_NONE : ldirectord_query_havend_config_use(s.config, who);
-        int status = answer == HAVEND_USAGE_NONE ? execute_command(&s, order)
-                                                 : handle_cluster_managed_config(&s, order, answer, who);
-        ldirectord_free(&s.file);
-        plan_free(&s.plan);
+                runs ? HAVEND_USAGE_NONE : ldirectord_query_havend_config_use(instance.config, who);
+        int status = answer == HAVEND_USAGE_NONE
+                             ? execute_command(&instance, order)
+                             : handle_cluster_managed_config(&instance, order, answer, who);
+        ldirectord_free(&instance.file);
+        plan_free(&instance.plan);
         return status;
 }

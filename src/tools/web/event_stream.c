@@ -81,12 +81,12 @@ static struct sse_message *message_new(const char *line, size_t n)
         return m;
 }
 
-static void resume_stream(struct event_stream *l)
+static void resume_stream(struct event_stream *stream)
 {
-        if (!l->suspended)
+        if (!stream->suspended)
                 return;
-        l->suspended = false;
-        MHD_resume_connection(l->connection);
+        stream->suspended = false;
+        MHD_resume_connection(stream->connection);
 }
 
 static void on_status_update(void *user, char *line, size_t n)
@@ -97,12 +97,12 @@ static void on_status_update(void *user, char *line, size_t n)
         live->status = message_new(line, n);
         live->status_received = instant_now();
         for (size_t i = 0; i < STREAMS_MAX; i++) {
-                struct event_stream *l = &live->stream[i];
-                if (!l->connection)
+                struct event_stream *stream = &live->stream[i];
+                if (!stream->connection)
                         continue;
-                message_unref(l->pending_status);
-                l->pending_status = message_ref(live->status);
-                resume_stream(l);
+                message_unref(stream->pending_status);
+                stream->pending_status = message_ref(live->status);
+                resume_stream(stream);
         }
 }
 
@@ -112,106 +112,107 @@ static void on_event(void *user, char *line, size_t n)
         struct sse_message *m = message_new(line, n);
 
         for (size_t i = 0; m && i < STREAMS_MAX; i++) {
-                struct event_stream *l = &live->stream[i];
-                if (!l->connection || l->count > QUEUED_EVENTS_MAX)
+                struct event_stream *stream = &live->stream[i];
+                if (!stream->connection || stream->count > QUEUED_EVENTS_MAX)
                         continue;
-                l->queue[l->count++] = message_ref(m);
-                resume_stream(l);
+                stream->queue[stream->count++] = message_ref(m);
+                resume_stream(stream);
         }
         message_unref(m);
 }
 
-static void unsubscribe_from_havend(struct event_stream_hub *l)
+static void unsubscribe_from_havend(struct event_stream_hub *hub)
 {
-        web_ipc_close(&l->status_connection);
-        web_ipc_close(&l->event_connection);
-        message_unref(l->status);
-        l->status = NULL;
-        l->reconnect_at = instant_add(instant_now(), RECONNECT_DELAY);
+        web_ipc_close(&hub->status_connection);
+        web_ipc_close(&hub->event_connection);
+        message_unref(hub->status);
+        hub->status = NULL;
+        hub->reconnect_at = instant_add(instant_now(), RECONNECT_DELAY);
 }
 
 /* Handles the loss of the connection to havend, and notifies the browsers that their data is outdated. */
 static void on_havend_disconnected(void *user)
 {
         static const char lost[] = "{\"lost\":true}";
-        struct event_stream_hub *l = user;
+        struct event_stream_hub *hub = user;
 
-        unsubscribe_from_havend(l);
-        on_event(l, (char *)lost, sizeof(lost) - 1);
+        unsubscribe_from_havend(hub);
+        on_event(hub, (char *)lost, sizeof(lost) - 1);
 }
 
 struct event_stream_hub *web_stream_hub_new(const char *run_dir, int fds)
 {
-        struct event_stream_hub *l = calloc(1, sizeof(*l));
+        struct event_stream_hub *hub = calloc(1, sizeof(*hub));
 
-        if (!l)
+        if (!hub)
                 return NULL;
-        l->run_dir = run_dir;
-        l->epoll_fd = fds;
-        l->status_connection = (struct web_ipc_connection){
-                .fd = -1, .on_line = on_status_update, .on_close = on_havend_disconnected, .user = l};
-        l->event_connection = (struct web_ipc_connection){
-                .fd = -1, .on_line = on_event, .on_close = on_havend_disconnected, .user = l};
-        return l;
+        hub->run_dir = run_dir;
+        hub->epoll_fd = fds;
+        hub->status_connection = (struct web_ipc_connection){
+                .fd = -1, .on_line = on_status_update, .on_close = on_havend_disconnected, .user = hub};
+        hub->event_connection = (struct web_ipc_connection){
+                .fd = -1, .on_line = on_event, .on_close = on_havend_disconnected, .user = hub};
+        return hub;
 }
 
-static bool is_subscribed(const struct event_stream_hub *l)
+static bool is_subscribed(const struct event_stream_hub *hub)
 {
-        return l->status_connection.fd != -1;
+        return hub->status_connection.fd != -1;
 }
 
-static void subscribe_to_havend(struct event_stream_hub *l)
+static void subscribe_to_havend(struct event_stream_hub *hub)
 {
-        if (web_ipc_open(&l->status_connection, l->epoll_fd, l->run_dir, "{\"command\": \"watch\"}\n") != 0 ||
-            web_ipc_open(&l->event_connection, l->epoll_fd, l->run_dir,
+        if (web_ipc_open(&hub->status_connection, hub->epoll_fd, hub->run_dir,
+                         "{\"command\": \"watch\"}\n") != 0 ||
+            web_ipc_open(&hub->event_connection, hub->epoll_fd, hub->run_dir,
                          "{\"command\": \"events\", \"follow\": true, \"count\": 0}\n") != 0)
-                unsubscribe_from_havend(l);
+                unsubscribe_from_havend(hub);
 }
 
 /* Returns the next message for a stream, or NULL if everything has been sent. */
-static struct sse_message *next_message(struct event_stream *l)
+static struct sse_message *next_message(struct event_stream *stream)
 {
-        if (l->count == 0 && l->pending_status) {
-                l->queue[l->count++] = l->pending_status;
-                l->pending_status = NULL;
+        if (stream->count == 0 && stream->pending_status) {
+                stream->queue[stream->count++] = stream->pending_status;
+                stream->pending_status = NULL;
         }
-        return l->count ? l->queue[0] : NULL;
+        return stream->count ? stream->queue[0] : NULL;
 }
 
 static ssize_t on_stream_writable(void *user, uint64_t position, char *to, size_t capacity)
 {
-        struct event_stream *l = user;
-        struct sse_message *m = next_message(l);
+        struct event_stream *stream = user;
+        struct sse_message *m = next_message(stream);
 
-        if (l->sent == 0 && (instant_reached(instant_now(), l->expires_at) ||
-                             (l->id.name[0] && !web_identity_is_valid(&l->id))))
+        if (stream->sent == 0 && (instant_reached(instant_now(), stream->expires_at) ||
+                                  (stream->id.name[0] && !web_identity_is_valid(&stream->id))))
                 return MHD_CONTENT_READER_END_OF_STREAM;
         if (!m) {
-                l->suspended = true;
-                MHD_suspend_connection(l->connection);
+                stream->suspended = true;
+                MHD_suspend_connection(stream->connection);
                 return 0;
         }
-        size_t n = m->length - l->sent < capacity ? m->length - l->sent : capacity;
-        memcpy(to, m->text + l->sent, n);
-        l->sent += n;
-        if (l->sent == m->length) {
+        size_t n = m->length - stream->sent < capacity ? m->length - stream->sent : capacity;
+        memcpy(to, m->text + stream->sent, n);
+        stream->sent += n;
+        if (stream->sent == m->length) {
                 message_unref(m);
-                l->count--;
-                memmove(l->queue, l->queue + 1, l->count * sizeof(struct sse_message *));
-                l->sent = 0;
+                stream->count--;
+                memmove(stream->queue, stream->queue + 1, stream->count * sizeof(struct sse_message *));
+                stream->sent = 0;
         }
         return (ssize_t)n;
 }
 
 static void on_stream_closed(void *user)
 {
-        struct event_stream *l = user;
-        struct event_stream_hub *live = l->hub;
+        struct event_stream *stream = user;
+        struct event_stream_hub *live = stream->hub;
 
-        for (size_t i = 0; i < l->count; i++)
-                message_unref(l->queue[i]);
-        message_unref(l->pending_status);
-        *l = (struct event_stream){0};
+        for (size_t i = 0; i < stream->count; i++)
+                message_unref(stream->queue[i]);
+        message_unref(stream->pending_status);
+        *stream = (struct event_stream){0};
         if (--live->count == 0 && is_subscribed(live)) {
                 unsubscribe_from_havend(live);
                 live->reconnect_at = INSTANT_LONG_AGO;
@@ -221,24 +222,24 @@ static void on_stream_closed(void *user)
 struct MHD_Response *web_stream_open(struct event_stream_hub *live, struct MHD_Connection *c,
                                      const struct web_identity *id)
 {
-        struct event_stream *l = live->stream;
+        struct event_stream *stream = live->stream;
 
-        while (l < live->stream + STREAMS_MAX && l->connection)
-                l++;
-        if (l == live->stream + STREAMS_MAX)
+        while (stream < live->stream + STREAMS_MAX && stream->connection)
+                stream++;
+        if (stream == live->stream + STREAMS_MAX)
                 return NULL;
         bool stale = instant_reached(instant_now(), instant_add(live->status_received, STATUS_MAX_AGE));
-        *l = (struct event_stream){.hub = live,
-                                   .connection = c,
-                                   .expires_at = instant_add(instant_now(), STREAM_MAX_DURATION),
-                                   .pending_status = stale ? NULL : message_ref(live->status)};
+        *stream = (struct event_stream){.hub = live,
+                                        .connection = c,
+                                        .expires_at = instant_add(instant_now(), STREAM_MAX_DURATION),
+                                        .pending_status = stale ? NULL : message_ref(live->status)};
         if (id)
-                l->id = *id;
-        struct MHD_Response *r = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, RESPONSE_BLOCK_SIZE,
-                                                                   on_stream_writable, l, on_stream_closed);
+                stream->id = *id;
+        struct MHD_Response *r = MHD_create_response_from_callback(
+                MHD_SIZE_UNKNOWN, RESPONSE_BLOCK_SIZE, on_stream_writable, stream, on_stream_closed);
         if (!r) {
-                message_unref(l->pending_status);
-                *l = (struct event_stream){0};
+                message_unref(stream->pending_status);
+                *stream = (struct event_stream){0};
                 return NULL;
         }
         live->count++;
@@ -253,13 +254,13 @@ void web_stream_close_all(struct event_stream_hub *live)
         }
 }
 
-int web_stream_ensure_subscribed(struct event_stream_hub *l)
+int web_stream_ensure_subscribed(struct event_stream_hub *hub)
 {
         instant now = instant_now();
 
-        if (l->count == 0 || is_subscribed(l))
+        if (hub->count == 0 || is_subscribed(hub))
                 return -1;
-        if (instant_reached(now, l->reconnect_at))
-                subscribe_to_havend(l);
-        return is_subscribed(l) ? -1 : (int)span_to_ms(span_between(now, l->reconnect_at)) + 1;
+        if (instant_reached(now, hub->reconnect_at))
+                subscribe_to_havend(hub);
+        return is_subscribed(hub) ? -1 : (int)span_to_ms(span_between(now, hub->reconnect_at)) + 1;
 }

@@ -15,10 +15,10 @@ struct event_stream_hub;
 struct event_stream_hub *web_stream_hub_new(const char *run_dir, int fds);
 /* Returns a streaming response, which the caller must queue exactly once. Returns NULL if there are too many
  * streams or no memory. If `id` is not NULL, the stream ends when that user's login ceases to be valid. */
-struct MHD_Response *web_stream_open(struct event_stream_hub *l, struct MHD_Connection *c,
+struct MHD_Response *web_stream_open(struct event_stream_hub *hub, struct MHD_Connection *c,
                                      const struct web_identity *id);
 /* Subscribes to havend's updates if a browser has an event stream open and there is no subscription. Returns
  * the time in ms until the next attempt, or -1 if none is needed. */
-int web_stream_ensure_subscribed(struct event_stream_hub *l);
+int web_stream_ensure_subscribed(struct event_stream_hub *hub);
 /* Ends all streams; browsers then connect again. */
 void web_stream_close_all(struct event_stream_hub *live);

@@ -87,29 +87,29 @@ static void on_connection_closed(void *user)
 
 struct query_cache *query_cache_new(const char *run_dir, int fds)
 {
-        struct query_cache *a = calloc(1, sizeof(*a));
+        struct query_cache *cache = calloc(1, sizeof(*cache));
 
-        if (!a)
+        if (!cache)
                 return NULL;
-        a->run_dir = run_dir;
-        a->epoll_fd = fds;
+        cache->run_dir = run_dir;
+        cache->epoll_fd = fds;
         for (size_t i = 0; i < QUERIES_MAX; i++)
-                a->query[i] = (struct cached_query){.cache = a,
-                                                    .connection = {.fd = -1,
-                                                                   .on_line = on_response_line,
-                                                                   .on_close = on_connection_closed,
-                                                                   .user = &a->query[i]}};
-        return a;
+                cache->query[i] = (struct cached_query){.cache = cache,
+                                                        .connection = {.fd = -1,
+                                                                       .on_line = on_response_line,
+                                                                       .on_close = on_connection_closed,
+                                                                       .user = &cache->query[i]}};
+        return cache;
 }
 
 /* Returns the cache slot that already holds this request. If there is none, returns a slot to reuse: the one
  * with the oldest answer among those that no HTTP request needs. Returns NULL if all slots are in use. */
-static struct cached_query *find_query_slot(struct query_cache *a, const char *request)
+static struct cached_query *find_query_slot(struct query_cache *cache, const char *request)
 {
         struct cached_query *oldest = NULL;
 
         for (size_t i = 0; i < QUERIES_MAX; i++) {
-                struct cached_query *q = &a->query[i];
+                struct cached_query *q = &cache->query[i];
                 if (strcmp(q->request, request) == 0)
                         return q;
                 if (!is_query_pending(q) && q->ref_count == 0 &&
@@ -121,15 +121,16 @@ static struct cached_query *find_query_slot(struct query_cache *a, const char *r
 
 /* If the query has completed, stores its answer in *ret_answer and returns true. Otherwise suspends the HTTP
  * connection and returns false. */
-static bool get_response_or_suspend(struct cached_query *q, struct web_request *v, const json_t **ret_answer)
+static bool get_response_or_suspend(struct cached_query *q, struct web_request *request,
+                                    const json_t **ret_answer)
 {
         if (!is_query_pending(q)) {
                 *ret_answer = q->response;
                 return true;
         }
-        v->next = q->cache->waiting;
-        q->cache->waiting = v;
-        MHD_suspend_connection(v->connection);
+        request->next = q->cache->waiting;
+        q->cache->waiting = request;
+        MHD_suspend_connection(request->connection);
         return false;
 }
 
@@ -144,18 +145,18 @@ static void send_query(struct cached_query *q, const char *request, span timeout
                 complete_query(q, NULL);
 }
 
-bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
+bool query_cache_fetch(struct query_cache *cache, struct web_request *v, const char *request, span fresh,
                        span timeout, const json_t **ret_answer)
 {
         struct cached_query *q = v->query;
 
         *ret_answer = NULL;
         if (q && strcmp(q->request, request) != 0) {
-                query_cache_detach_request(a, v);
+                query_cache_detach_request(cache, v);
                 q = NULL;
         }
         if (!q) {
-                q = strlen(request) < REQUEST_SIZE ? find_query_slot(a, request) : NULL;
+                q = strlen(request) < REQUEST_SIZE ? find_query_slot(cache, request) : NULL;
                 if (!q)
                         return true;
                 v->query = q;
@@ -168,59 +169,59 @@ bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char 
         return get_response_or_suspend(q, v, ret_answer);
 }
 
-bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span timeout,
+bool query_cache_fetch_from_fd(struct query_cache *cache, struct web_request *request, int fd, span timeout,
                                const json_t **ret_answer)
 {
-        struct cached_query *q = v->query;
+        struct cached_query *q = request->query;
         char name[32];
 
         *ret_answer = NULL;
         if (!q) {
-                snprintf(name, sizeof(name), "beside %llu", ++a->fd_query_serial);
-                q = find_query_slot(a, name);
+                snprintf(name, sizeof(name), "beside %llu", ++cache->fd_query_serial);
+                q = find_query_slot(cache, name);
                 if (!q) {
                         close(fd);
                         return true;
                 }
-                v->query = q;
+                request->query = q;
                 q->ref_count++;
                 text_copy(q->request, sizeof(q->request), name);
                 q->deadline = instant_add(instant_now(), timeout);
-                if (web_ipc_attach_fd(&q->connection, a->epoll_fd, fd) != 0)
+                if (web_ipc_attach_fd(&q->connection, cache->epoll_fd, fd) != 0)
                         complete_query(q, NULL);
         }
-        return get_response_or_suspend(q, v, ret_answer);
+        return get_response_or_suspend(q, request, ret_answer);
 }
 
-void query_cache_detach_request(struct query_cache *a, struct web_request *v)
+void query_cache_detach_request(struct query_cache *cache, struct web_request *request)
 {
-        struct web_request **at = &a->waiting;
+        struct web_request **at = &cache->waiting;
 
-        while (*at && *at != v)
+        while (*at && *at != request)
                 at = &(*at)->next;
         if (*at)
-                *at = v->next;
-        if (v->query)
-                v->query->ref_count--;
-        v->query = NULL;
+                *at = request->next;
+        if (request->query)
+                request->query->ref_count--;
+        request->query = NULL;
 }
 
-void query_cache_expire(struct query_cache *a)
+void query_cache_expire(struct query_cache *cache)
 {
         instant now = instant_now();
 
         for (size_t i = 0; i < QUERIES_MAX; i++)
-                if (is_query_pending(&a->query[i]) && instant_reached(now, a->query[i].deadline))
-                        complete_query(&a->query[i], NULL);
+                if (is_query_pending(&cache->query[i]) && instant_reached(now, cache->query[i].deadline))
+                        complete_query(&cache->query[i], NULL);
 }
 
-int query_cache_next_timeout(const struct query_cache *a)
+int query_cache_next_timeout(const struct query_cache *cache)
 {
         instant now = instant_now();
         int64_t soonest = -1;
 
         for (size_t i = 0; i < QUERIES_MAX; i++) {
-                const struct cached_query *q = &a->query[i];
+                const struct cached_query *q = &cache->query[i];
                 if (!is_query_pending(q))
                         continue;
                 int64_t left = span_to_ms(span_between(now, q->deadline)) + 1;

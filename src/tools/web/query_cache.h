@@ -39,18 +39,18 @@ struct query_cache *query_cache_new(const char *run_dir, int fds);
  * caller must call the function again when it is resumed. Otherwise returns true and sets *ret_answer to a
  * reference that is borrowed until the HTTP request ends. The answer is NULL if havend does not respond, or
  * if all slots of the cache are in use. */
-bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
+bool query_cache_fetch(struct query_cache *cache, struct web_request *v, const char *request, span fresh,
                        span timeout, const json_t **ret_answer);
 /* Like query_cache_fetch(), but reads the answer as one line from `fd`, which belongs to a helper process.
  * The first call for an HTTP request takes ownership of `fd`; later calls ignore it. */
-bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span timeout,
+bool query_cache_fetch_from_fd(struct query_cache *cache, struct web_request *request, int fd, span timeout,
                                const json_t **ret_answer);
 /* Releases the HTTP request's reference to its havend query, and stops it from waiting for the answer. Call
  * when the HTTP request ends. */
-void query_cache_detach_request(struct query_cache *a, struct web_request *v);
+void query_cache_detach_request(struct query_cache *cache, struct web_request *request);
 
 /* Gives up on the queries to havend that have timed out, and resumes the HTTP connections that wait for them.
  * The caller must call MHD_run() before it next blocks in poll(), so that these connections are processed. */
-void query_cache_expire(struct query_cache *a);
+void query_cache_expire(struct query_cache *cache);
 /* Returns the time in ms until the next query to havend times out, or -1 if no query is pending. */
-int query_cache_next_timeout(const struct query_cache *a);
+int query_cache_next_timeout(const struct query_cache *cache);

@@ -97,18 +97,19 @@ static bool is_allowed_host(const struct web_context *w, const char *header)
 
 /* Gets the cluster status, as printed by `haven status --json`. Returns false if the request has been
  * suspended to wait for it. */
-static bool fetch_cluster_status(struct web_context *w, struct web_request *v, const json_t **ret_view)
+static bool fetch_cluster_status(struct web_context *w, struct web_request *request, const json_t **ret_view)
 {
         const json_t *answer;
-        bool here = query_cache_fetch(w->cache, v, STATUS_REQUEST, CACHE_MAX_AGE, QUERY_TIMEOUT, &answer);
+        bool here =
+                query_cache_fetch(w->cache, request, STATUS_REQUEST, CACHE_MAX_AGE, QUERY_TIMEOUT, &answer);
 
         *ret_view = json_object_get(answer, "view");
         return here;
 }
 
-static enum MHD_Result reply_health(const struct web_request *v, struct health_response answer)
+static enum MHD_Result reply_health(const struct web_request *request, struct health_response answer)
 {
-        return web_reply_text(v->connection, answer.status, answer.text);
+        return web_reply_text(request->connection, answer.status, answer.text);
 }
 
 static bool is_group_active(const struct web_context *w, const char *group)
@@ -120,62 +121,66 @@ static bool is_group_active(const struct web_context *w, const char *group)
 
 /* Returns the query parameter "lag", or NULL if it is absent. "?lag" without a value yields "", which is an
  * invalid limit. */
-static const char *get_lag_parameter(const struct web_request *v)
+static const char *get_lag_parameter(const struct web_request *request)
 {
         const char *value = NULL;
 
-        if (MHD_lookup_connection_value_n(v->connection, MHD_GET_ARGUMENT_KIND, "lag", 3, &value, NULL) ==
-            MHD_NO)
+        if (MHD_lookup_connection_value_n(request->connection, MHD_GET_ARGUMENT_KIND, "lag", 3, &value,
+                                          NULL) == MHD_NO)
                 return NULL;
         return value ? value : "";
 }
 
-static enum MHD_Result handle_replica_health(struct web_context *w, struct web_request *v, const char *name,
-                                             bool or_primary)
+static enum MHD_Result handle_replica_health(struct web_context *w, struct web_request *request,
+                                             const char *name, bool or_primary)
 {
-        const char *lag = get_lag_parameter(v);
+        const char *lag = get_lag_parameter(request);
         struct health_response valid = web_validate_lag_limit(lag);
         const json_t *view;
 
         if (valid.status != MHD_HTTP_OK)
-                return reply_health(v, valid);
+                return reply_health(request, valid);
         if (or_primary && is_group_active(w, name))
-                return web_reply_text(v->connection, MHD_HTTP_OK, "active");
-        return fetch_cluster_status(w, v, &view) ? reply_health(v, web_replica_health(view, name, lag))
-                                                 : MHD_YES;
+                return web_reply_text(request->connection, MHD_HTTP_OK, "active");
+        return fetch_cluster_status(w, request, &view)
+                       ? reply_health(request, web_replica_health(view, name, lag))
+                       : MHD_YES;
 }
 
-static enum MHD_Result reply_not_found(const struct web_request *v)
+static enum MHD_Result reply_not_found(const struct web_request *request)
 {
-        return web_reply_text(v->connection, MHD_HTTP_NOT_FOUND,
+        return web_reply_text(request->connection, MHD_HTTP_NOT_FOUND,
                               "there is no such path: see haven-web(5) for the available URLs");
 }
 
-static enum MHD_Result handle_group_health(struct web_context *w, struct web_request *v, const char *path)
+static enum MHD_Result handle_group_health(struct web_context *w, struct web_request *request,
+                                           const char *path)
 {
         const char *slash = strchr(path, '/');
         char name[HAVEN_NAME_SIZE];
         struct haven_role role;
 
         if (!slash || (size_t)(slash - path) >= sizeof(name))
-                return reply_not_found(v);
+                return reply_not_found(request);
         snprintf(name, sizeof(name), "%.*s", (int)(slash - path), path);
         if (strcmp(slash, "/replica") == 0)
-                return handle_replica_health(w, v, name, false);
+                return handle_replica_health(w, request, name, false);
         if (strcmp(slash, "/read-only") == 0)
-                return handle_replica_health(w, v, name, true);
+                return handle_replica_health(w, request, name, true);
         if (strcmp(slash, "/active") != 0)
-                return reply_not_found(v);
+                return reply_not_found(request);
         if (haven_role(w->haven, name, &role) == -ENOENT)
-                return web_reply_text(v->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
-        return reply_ok_or_unavailable(v->connection, role.state == HAVEN_ACTIVE, "active", "not active");
+                return web_reply_text(request->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
+        return reply_ok_or_unavailable(request->connection, role.state == HAVEN_ACTIVE, "active",
+                                       "not active");
 }
 
-static enum MHD_Result handle_node_health(struct web_context *w, struct web_request *v)
+static enum MHD_Result handle_node_health(struct web_context *w, struct web_request *request)
 {
         const json_t *view;
 
-        return fetch_cluster_status(w, v, &view) ? reply_health(v, web_node_health(view)) : MHD_YES;
+        return fetch_cluster_status(w, request, &view) ? reply_health(request, web_node_health(view))
+                                                       : MHD_YES;
 }
 
 /* The paths that return JSON from havend: the request to send, and the member of the response to return. */
@@ -192,17 +197,17 @@ static const struct json_route {
         {"/lvs", "{\"command\": \"lvs\"}", "lvs", 1000, 2000},
 };
 
-static enum MHD_Result handle_json_route(struct web_context *w, struct web_request *v,
+static enum MHD_Result handle_json_route(struct web_context *w, struct web_request *request,
                                          const struct json_route *d)
 {
         const json_t *answer;
 
-        if (!query_cache_fetch(w->cache, v, d->request, span_ms(d->max_age_ms), span_ms(d->timeout_ms),
+        if (!query_cache_fetch(w->cache, request, d->request, span_ms(d->max_age_ms), span_ms(d->timeout_ms),
                                &answer))
                 return MHD_YES;
         if (answer && d->member)
                 answer = json_object_get(answer, d->member);
-        return web_reply_json(v->connection, answer);
+        return web_reply_json(request->connection, answer);
 }
 
 static bool has_director(const json_t *view)
@@ -223,31 +228,31 @@ static bool has_director(const json_t *view)
 }
 
 /* Answers /metrics, which takes up to three consecutive requests to havend. The connection may be suspended
- * for each of them, and this function is then called again. `v->partial_results` holds the responses received
+ * for each of them, and this function is then called again. `request->partial_results` holds the responses received
  * so far, with JSON null for a request that got no answer. */
-static enum MHD_Result handle_metrics(struct web_context *w, struct web_request *v)
+static enum MHD_Result handle_metrics(struct web_context *w, struct web_request *request)
 {
         const json_t *view, *answer = NULL;
 
-        if (!v->partial_results) {
-                if (!fetch_cluster_status(w, v, &view))
+        if (!request->partial_results) {
+                if (!fetch_cluster_status(w, request, &view))
                         return MHD_YES;
                 if (!view)
-                        return web_reply_json(v->connection, NULL);
-                v->partial_results = json_pack("{s:O}", "view", view);
+                        return web_reply_json(request->connection, NULL);
+                request->partial_results = json_pack("{s:O}", "view", view);
         }
-        if (!json_object_get(v->partial_results, "checks")) {
-                if (!query_cache_fetch(w->cache, v, CHECKS_REQUEST, span_s(1), QUERY_TIMEOUT, &answer))
+        if (!json_object_get(request->partial_results, "checks")) {
+                if (!query_cache_fetch(w->cache, request, CHECKS_REQUEST, span_s(1), QUERY_TIMEOUT, &answer))
                         return MHD_YES;
                 json_t *checks = json_object_get(answer, "checks");
-                json_object_set(v->partial_results, "checks", checks ? checks : json_null());
+                json_object_set(request->partial_results, "checks", checks ? checks : json_null());
                 answer = NULL;
         }
-        view = json_object_get(v->partial_results, "view");
+        view = json_object_get(request->partial_results, "view");
         if (has_director(view) &&
-            !query_cache_fetch(w->cache, v, "{\"command\": \"lvs\"}", span_s(1), span_s(2), &answer))
+            !query_cache_fetch(w->cache, request, "{\"command\": \"lvs\"}", span_s(1), span_s(2), &answer))
                 return MHD_YES;
-        return send_metrics(v->connection, view, json_object_get(v->partial_results, "checks"),
+        return send_metrics(request->connection, view, json_object_get(request->partial_results, "checks"),
                             json_object_get(json_object_get(answer, "lvs"), "directors"));
 }
 
@@ -287,13 +292,13 @@ static enum MHD_Result handle_placement_simulation(struct web_context *w, struct
         return here ? web_reply_json(v->connection, answer) : MHD_YES;
 }
 
-static enum MHD_Result handle_event_stream(struct web_context *w, struct web_request *v)
+static enum MHD_Result handle_event_stream(struct web_context *w, struct web_request *request)
 {
-        struct MHD_Response *r =
-                web_stream_open(w->streams, v->connection, v->client.trusted ? NULL : &v->id);
+        struct MHD_Response *r = web_stream_open(w->streams, request->connection,
+                                                 request->client.trusted ? NULL : &request->id);
 
-        return r ? web_queue_response(v->connection, MHD_HTTP_OK, "text/event-stream", r)
-                 : web_reply_text(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+        return r ? web_queue_response(request->connection, MHD_HTTP_OK, "text/event-stream", r)
+                 : web_reply_text(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
                                   "too many event streams are open; try again later");
 }
 
@@ -323,57 +328,59 @@ static route_handler_fn *find_route_handler(const char *url)
         return NULL;
 }
 
-static enum MHD_Result reply_access_denied(const struct web_context *w, const struct web_request *v)
+static enum MHD_Result reply_access_denied(const struct web_context *w, const struct web_request *request)
 {
-        if (v->client.secure && w->logins_enabled)
-                return web_reply_text(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
+        if (request->client.secure && w->logins_enabled)
+                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
         return web_reply_text(
-                v->connection, MHD_HTTP_FORBIDDEN,
-                v->client.forwarded
+                request->connection, MHD_HTTP_FORBIDDEN,
+                request->client.forwarded
                         ? "forbidden: the request came through a proxy, and the client is not trusted; list the proxy under 'proxies' in "
                           "the web section of haven.conf, and make it send X-Forwarded-For and X-Forwarded-Proto; then list the client under 'trusted', or log in over HTTPS"
                         : "forbidden: the client address is not listed under 'trusted' in the web section of haven.conf");
 }
 
-static enum MHD_Result handle_protected_path(struct web_context *w, struct web_request *v, const char *url)
+static enum MHD_Result handle_protected_path(struct web_context *w, struct web_request *request,
+                                             const char *url)
 {
         const struct dashboard_file *file = dashboard_find_file(url);
         const struct json_route *detail = find_json_route(url);
         route_handler_fn *answer = find_route_handler(url);
 
         if (!file && !detail && !answer)
-                return reply_not_found(v);
-        if (v->id.error)
-                return web_reply_text(v->connection, MHD_HTTP_UNAUTHORIZED, v->id.error);
+                return reply_not_found(request);
+        if (request->id.error)
+                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, request->id.error);
         /* Require a trusted client or a login. The static files of the dashboard are exempt where logins are
          * possible, because they contain no cluster data and include the login form. */
-        if (!v->client.trusted && !web_identity_is_valid(&v->id) &&
-            !(file && v->client.secure && w->logins_enabled))
-                return reply_access_denied(w, v);
+        if (!request->client.trusted && !web_identity_is_valid(&request->id) &&
+            !(file && request->client.secure && w->logins_enabled))
+                return reply_access_denied(w, request);
         if (file)
-                return web_reply_file(v->connection, file->content_type, file->text,
+                return web_reply_file(request->connection, file->content_type, file->text,
                                       (size_t)(file->end - file->text));
-        return detail ? handle_json_route(w, v, detail) : answer(w, v);
+        return detail ? handle_json_route(w, request, detail) : answer(w, request);
 }
 
-enum MHD_Result web_handle_request(struct web_context *w, struct web_request *v, const char *url,
+enum MHD_Result web_handle_request(struct web_context *w, struct web_request *request, const char *url,
                                    const char *method)
 {
         bool post = w->logins_enabled && strcmp(method, "POST") == 0;
 
         if (!post && strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0 &&
             strcmp(method, "OPTIONS") != 0)
-                return web_reply_text(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
+                return web_reply_text(request->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
                                       "method not allowed: this path is read-only");
-        if (!is_allowed_host(w, v->client.host))
+        if (!is_allowed_host(w, request->client.host))
                 return web_reply_text(
-                        v->connection, MHD_HTTP_MISDIRECTED_REQUEST,
+                        request->connection, MHD_HTTP_MISDIRECTED_REQUEST,
                         "unknown host name in the request; add that name to 'hosts' in the web section of haven.conf");
         if (post)
-                return web_handle_post(w, v, url);
+                return web_handle_post(w, request, url);
         if (strcmp(url, "/me") == 0)
-                return web_handle_current_user(w, v);
+                return web_handle_current_user(w, request);
         if (strncmp(url, "/group/", 7) == 0)
-                return handle_group_health(w, v, url + 7);
-        return strcmp(url, "/node") == 0 ? handle_node_health(w, v) : handle_protected_path(w, v, url);
+                return handle_group_health(w, request, url + 7);
+        return strcmp(url, "/node") == 0 ? handle_node_health(w, request)
+                                         : handle_protected_path(w, request, url);
 }

@@ -21,8 +21,8 @@ struct web_context {
         bool logins_enabled;     /* a users file is configured, so users can log in and give commands */
 };
 
-/* Queues the response to the HTTP request `v`. If the response needs an answer from havend that is not
+/* Queues the response to the HTTP request `request`. If the response needs an answer from havend that is not
  * available yet, suspends the connection instead. The function is then called again for the same request when
  * the connection is resumed. Returns the result for libmicrohttpd's MHD_AccessHandlerCallback. */
-enum MHD_Result web_handle_request(struct web_context *w, struct web_request *v, const char *url,
+enum MHD_Result web_handle_request(struct web_context *w, struct web_request *request, const char *url,
                                    const char *method);

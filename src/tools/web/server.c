@@ -53,13 +53,13 @@ static gnutls_datum_t string_to_datum(const char *text)
         return (gnutls_datum_t){.data = (unsigned char *)text, .size = (unsigned)strlen(text)};
 }
 
-static void free_credentials(struct tls_credentials *i)
+static void free_credentials(struct tls_credentials *entry)
 {
-        for (unsigned k = 0; k < i->count; k++)
-                gnutls_pcert_deinit(&i->chain[k]);
-        if (i->key)
-                gnutls_privkey_deinit(i->key);
-        *i = (struct tls_credentials){0};
+        for (unsigned k = 0; k < entry->count; k++)
+                gnutls_pcert_deinit(&entry->chain[k]);
+        if (entry->key)
+                gnutls_privkey_deinit(entry->key);
+        *entry = (struct tls_credentials){0};
 }
 
 /* Has GnuTLS verify that the certificate and the key are valid and belong together. Returns 0 or a GnuTLS
@@ -76,17 +76,19 @@ static int validate_key_pair(const gnutls_datum_t *certificate, const gnutls_dat
         return error < 0 ? error : 0;
 }
 
-static int load_credentials(struct tls_credentials *i, const gnutls_datum_t *certificate,
+static int load_credentials(struct tls_credentials *entry, const gnutls_datum_t *certificate,
                             const gnutls_datum_t *key)
 {
         unsigned count = CERT_CHAIN_MAX;
-        int error = gnutls_pcert_list_import_x509_raw(i->chain, &count, certificate, GNUTLS_X509_FMT_PEM, 0);
+        int error =
+                gnutls_pcert_list_import_x509_raw(entry->chain, &count, certificate, GNUTLS_X509_FMT_PEM, 0);
 
         if (error < 0)
                 return error;
-        i->count = count;
-        error = gnutls_privkey_init(&i->key);
-        return error < 0 ? error : gnutls_privkey_import_x509_raw(i->key, key, GNUTLS_X509_FMT_PEM, NULL, 0);
+        entry->count = count;
+        error = gnutls_privkey_init(&entry->key);
+        return error < 0 ? error
+                         : gnutls_privkey_import_x509_raw(entry->key, key, GNUTLS_X509_FMT_PEM, NULL, 0);
 }
 
 /* Installs a certificate chain and its key, both in PEM format. TLS handshakes fail until this function has
@@ -119,13 +121,13 @@ static int on_certificate_request(gnutls_session_t session, const gnutls_datum_t
                                   const gnutls_pk_algorithm_t *algorithms, int algorithm_count,
                                   gnutls_pcert_st **ret_chain, unsigned *ret_count, gnutls_privkey_t *ret_key)
 {
-        struct tls_credentials *i = &credentials[current_index];
+        struct tls_credentials *entry = &credentials[current_index];
 
-        if (i->count == 0)
+        if (entry->count == 0)
                 return -1;
-        *ret_chain = i->chain;
-        *ret_count = i->count;
-        *ret_key = i->key;
+        *ret_chain = entry->chain;
+        *ret_count = entry->count;
+        *ret_key = entry->key;
         return 0;
 }
 
@@ -151,50 +153,50 @@ static const struct connection_limits {
 } plain_limits = {1000, 200}, tls_limits = {200, 50};
 
 /* Appends to the request body, and discards what does not fit. A full buffer marks the body as too large. */
-static void append_body(struct web_request *v, const char *data, size_t n)
+static void append_body(struct web_request *request, const char *data, size_t n)
 {
-        size_t capacity = sizeof(v->body) - v->body_size;
+        size_t capacity = sizeof(request->body) - request->body_size;
 
-        memcpy(v->body + v->body_size, data, n < capacity ? n : capacity);
-        v->body_size += n < capacity ? n : capacity;
+        memcpy(request->body + request->body_size, data, n < capacity ? n : capacity);
+        request->body_size += n < capacity ? n : capacity;
 }
 
 static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const char *url, const char *method,
                                   const char *version, const char *data, size_t *data_size, void **begun)
 {
-        struct web_request *v = *begun;
+        struct web_request *request = *begun;
 
         /* This is the first call for the request, when only the headers have arrived. Do not respond yet,
          * because libmicrohttpd would then close the connection. */
-        if (!v) {
-                *begun = v = calloc(1, sizeof(*v));
-                if (!v)
+        if (!request) {
+                *begun = request = calloc(1, sizeof(*request));
+                if (!request)
                         return MHD_NO;
-                v->connection = c;
-                v->client = web_identify_client(&((struct web_context *)user)->rules, c);
-                v->id = web_authenticate(c, &v->client);
+                request->connection = c;
+                request->client = web_identify_client(&((struct web_context *)user)->rules, c);
+                request->id = web_authenticate(c, &request->client);
                 return MHD_YES;
         }
         if (*data_size > 0) {
-                append_body(v, data, *data_size);
+                append_body(request, data, *data_size);
                 *data_size = 0;
                 return MHD_YES;
         }
-        return web_handle_request(user, v, url, method);
+        return web_handle_request(user, request, url, method);
 }
 
 static void on_request_completed(void *user, struct MHD_Connection *c, void **begun,
                                  enum MHD_RequestTerminationCode how)
 {
         struct web_context *w = user;
-        struct web_request *v = *begun;
+        struct web_request *request = *begun;
 
-        if (!v)
+        if (!request)
                 return;
-        query_cache_detach_request(w->cache, v);
-        json_decref(v->partial_results);
-        explicit_bzero(v->body, sizeof(v->body)); /* The body may contain a password. */
-        free(v);
+        query_cache_detach_request(w->cache, request);
+        json_decref(request->partial_results);
+        explicit_bzero(request->body, sizeof(request->body)); /* The body may contain a password. */
+        free(request);
         *begun = NULL;
 }
 

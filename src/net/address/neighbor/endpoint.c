@@ -44,142 +44,148 @@ int neighbor_open_send_socket(void)
 
 static void on_packet(void *user, const struct neighbor_packet *packet)
 {
-        struct neighbor_endpoint *w = user;
+        struct neighbor_endpoint *endpoint = user;
         struct neighbor_event heard =
-                w->ip.family == AF_INET
-                        ? neighbor_classify_arp(&packet->arp, packet->to_us, &w->ip, w->own_mac)
-                        : neighbor_classify_ndp(&packet->ndp, &packet->source, &packet->to, &w->ip,
-                                                w->own_mac);
+                endpoint->ip.family == AF_INET
+                        ? neighbor_classify_arp(&packet->arp, packet->to_us, &endpoint->ip, endpoint->own_mac)
+                        : neighbor_classify_ndp(&packet->ndp, &packet->source, &packet->to, &endpoint->ip,
+                                                endpoint->own_mac);
 
         if (heard.type != NEIGHBOR_EVENT_NONE)
-                w->on_event(w->user, &heard); /* The callback might free the endpoint. */
+                endpoint->on_event(endpoint->user, &heard); /* The callback might free the endpoint. */
 }
 
-void neighbor_receive_pending(struct neighbor_endpoint *w)
+void neighbor_receive_pending(struct neighbor_endpoint *endpoint)
 {
-        neighbor_listener_drain(w->subscription.listener);
+        neighbor_listener_drain(endpoint->subscription.listener);
 }
 
 int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
                           const struct neighbor_interface *place, const struct ip *ip,
                           neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_wire)
 {
-        struct neighbor_endpoint *w = calloc(1, sizeof(*w));
+        struct neighbor_endpoint *endpoint = calloc(1, sizeof(*endpoint));
 
-        if (!w)
+        if (!endpoint)
                 return -ENOMEM;
-        *w = (struct neighbor_endpoint){.send_socket = sender,
-                                        .ifindex = place->ifindex,
-                                        .own_mac = place->own_mac,
-                                        .ip = *ip,
-                                        .on_event = on_heard,
-                                        .user = user};
-        text_copy(w->device, sizeof(w->device), place->device);
-        neighbor_refresh_router_flag(w);
-        w->subscription = (struct neighbor_subscription){.ip = *ip, .on_packet = on_packet, .user = w};
-        int r = neighbor_listener_subscribe(loop, all, w->ifindex, &w->subscription);
+        *endpoint = (struct neighbor_endpoint){.send_socket = sender,
+                                               .ifindex = place->ifindex,
+                                               .own_mac = place->own_mac,
+                                               .ip = *ip,
+                                               .on_event = on_heard,
+                                               .user = user};
+        text_copy(endpoint->device, sizeof(endpoint->device), place->device);
+        neighbor_refresh_router_flag(endpoint);
+        endpoint->subscription =
+                (struct neighbor_subscription){.ip = *ip, .on_packet = on_packet, .user = endpoint};
+        int r = neighbor_listener_subscribe(loop, all, endpoint->ifindex, &endpoint->subscription);
         if (r < 0) {
-                free(w);
+                free(endpoint);
                 return r;
         }
-        *ret_wire = w;
+        *ret_wire = endpoint;
         return 0;
 }
 
-void neighbor_endpoint_free(struct neighbor_endpoint *w)
+void neighbor_endpoint_free(struct neighbor_endpoint *endpoint)
 {
-        if (!w)
+        if (!endpoint)
                 return;
-        neighbor_listener_unsubscribe(&w->subscription);
-        free(w);
+        neighbor_listener_unsubscribe(&endpoint->subscription);
+        free(endpoint);
 }
 
-void neighbor_endpoint_set_mac(struct neighbor_endpoint *w, struct mac own)
+void neighbor_endpoint_set_mac(struct neighbor_endpoint *endpoint, struct mac own)
 {
-        w->own_mac = own;
+        endpoint->own_mac = own;
 }
 
-void neighbor_set_listen_mode(struct neighbor_endpoint *w, enum neighbor_listen_mode attention)
+void neighbor_set_listen_mode(struct neighbor_endpoint *endpoint, enum neighbor_listen_mode attention)
 {
-        neighbor_listener_set_mode(&w->subscription, attention);
+        neighbor_listener_set_mode(&endpoint->subscription, attention);
 }
 
-void neighbor_refresh_router_flag(struct neighbor_endpoint *w)
+void neighbor_refresh_router_flag(struct neighbor_endpoint *endpoint)
 {
-        if (w->ip.family == AF_INET6)
-                w->is_router =
-                        file_read_number(PATH_FORMAT("/proc/sys/net/ipv6/conf/%s/forwarding", w->device),
-                                         w->is_router) != 0;
+        if (endpoint->ip.family == AF_INET6)
+                endpoint->is_router = file_read_number(PATH_FORMAT("/proc/sys/net/ipv6/conf/%s/forwarding",
+                                                                   endpoint->device),
+                                                       endpoint->is_router) != 0;
 }
 
-static int send_frame(struct neighbor_endpoint *w, struct mac to, const uint8_t *packet, size_t size)
+static int send_frame(struct neighbor_endpoint *endpoint, struct mac to, const uint8_t *packet, size_t size)
 {
         struct sockaddr_ll address = {.sll_family = AF_PACKET,
-                                      .sll_protocol = htons(w->ip.family == AF_INET ? ETH_P_ARP : ETH_P_IPV6),
-                                      .sll_ifindex = (int)w->ifindex,
+                                      .sll_protocol =
+                                              htons(endpoint->ip.family == AF_INET ? ETH_P_ARP : ETH_P_IPV6),
+                                      .sll_ifindex = (int)endpoint->ifindex,
                                       .sll_halen = sizeof(to.bytes)};
 
         memcpy(address.sll_addr, to.bytes, sizeof(to.bytes));
-        if (sendto(w->send_socket, packet, size, 0, (struct sockaddr *)&address, sizeof(address)) == -1)
+        if (sendto(endpoint->send_socket, packet, size, 0, (struct sockaddr *)&address, sizeof(address)) ==
+            -1)
                 return -errno;
         return 0;
 }
 
-static int send_arp(struct neighbor_endpoint *w, const struct arp_packet *arp)
+static int send_arp(struct neighbor_endpoint *endpoint, const struct arp_packet *arp)
 {
         uint8_t packet[ARP_PACKET_SIZE];
 
         arp_encode(arp, packet);
-        return send_frame(w, MAC_BROADCAST, packet, sizeof(packet));
+        return send_frame(endpoint, MAC_BROADCAST, packet, sizeof(packet));
 }
 
-static int send_ndp(struct neighbor_endpoint *w, struct ip destination,
+static int send_ndp(struct neighbor_endpoint *endpoint, struct ip destination,
                     const uint8_t packet[static NDP_PACKET_SIZE])
 {
-        return send_frame(w, ndp_multicast_mac(&destination), packet, NDP_PACKET_SIZE);
+        return send_frame(endpoint, ndp_multicast_mac(&destination), packet, NDP_PACKET_SIZE);
 }
 
-int neighbor_send_announcement(struct neighbor_endpoint *w)
+int neighbor_send_announcement(struct neighbor_endpoint *endpoint)
 {
         uint8_t packet[NDP_PACKET_SIZE];
 
-        if (w->ip.family == AF_INET6) {
-                struct ip all = ndp_build_announcement(&w->ip, w->own_mac, w->is_router, packet);
-                return send_ndp(w, all, packet);
+        if (endpoint->ip.family == AF_INET6) {
+                struct ip all =
+                        ndp_build_announcement(&endpoint->ip, endpoint->own_mac, endpoint->is_router, packet);
+                return send_ndp(endpoint, all, packet);
         }
-        struct arp_packet request = arp_build_announcement(ARP_REQUEST, &w->ip, w->own_mac);
-        struct arp_packet reply = arp_build_announcement(ARP_REPLY, &w->ip, w->own_mac);
-        int r = send_arp(w, &request);
-        int second = send_arp(w, &reply);
+        struct arp_packet request = arp_build_announcement(ARP_REQUEST, &endpoint->ip, endpoint->own_mac);
+        struct arp_packet reply = arp_build_announcement(ARP_REPLY, &endpoint->ip, endpoint->own_mac);
+        int r = send_arp(endpoint, &request);
+        int second = send_arp(endpoint, &reply);
         return r < 0 ? r : second;
 }
 
 int neighbor_send_mac_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
                               const struct ip *target)
 {
-        struct neighbor_endpoint w = {.send_socket = sender, .ifindex = ifindex, .ip = *target};
+        struct neighbor_endpoint endpoint = {.send_socket = sender, .ifindex = ifindex, .ip = *target};
         uint8_t packet[NDP_PACKET_SIZE];
 
         if (target->family == AF_INET6) {
                 struct ip group = source ? ndp_build_solicitation(target, source, own, packet)
                                          : ndp_build_probe(target, own, packet);
-                return send_ndp(&w, group, packet);
+                return send_ndp(&endpoint, group, packet);
         }
         struct arp_packet arp =
                 source ? arp_build_request(target, source, own) : arp_build_probe(target, own);
-        return send_arp(&w, &arp);
+        return send_arp(&endpoint, &arp);
 }
 
-int neighbor_send_duplicate_probe(struct neighbor_endpoint *w, bool early)
+int neighbor_send_duplicate_probe(struct neighbor_endpoint *endpoint, bool early)
 {
-        if (w->ip.family == AF_INET6)
-                neighbor_listener_join_multicast(&w->subscription, early);
-        return neighbor_send_mac_request(w->send_socket, w->ifindex, w->own_mac, NULL, &w->ip);
+        if (endpoint->ip.family == AF_INET6)
+                neighbor_listener_join_multicast(&endpoint->subscription, early);
+        return neighbor_send_mac_request(endpoint->send_socket, endpoint->ifindex, endpoint->own_mac, NULL,
+                                         &endpoint->ip);
 }
 
-int neighbor_send_verify_request(struct neighbor_endpoint *w, const struct ip *neighbour)
+int neighbor_send_verify_request(struct neighbor_endpoint *endpoint, const struct ip *neighbour)
 {
-        if (neighbour->family != w->ip.family)
+        if (neighbour->family != endpoint->ip.family)
                 return -EAFNOSUPPORT;
-        return neighbor_send_mac_request(w->send_socket, w->ifindex, w->own_mac, &w->ip, neighbour);
+        return neighbor_send_mac_request(endpoint->send_socket, endpoint->ifindex, endpoint->own_mac,
+                                         &endpoint->ip, neighbour);
 }

@@ -41,23 +41,23 @@ int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener 
                           const struct neighbor_interface *place, const struct ip *ip,
                           neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_wire);
 /* Frees the endpoint, after which `on_heard` is not called again. Accepts NULL. */
-void neighbor_endpoint_free(struct neighbor_endpoint *w);
+void neighbor_endpoint_free(struct neighbor_endpoint *endpoint);
 
-void neighbor_endpoint_set_mac(struct neighbor_endpoint *w, struct mac own);
-void neighbor_set_listen_mode(struct neighbor_endpoint *w, enum neighbor_listen_mode attention);
+void neighbor_endpoint_set_mac(struct neighbor_endpoint *endpoint, struct mac own);
+void neighbor_set_listen_mode(struct neighbor_endpoint *endpoint, enum neighbor_listen_mode attention);
 /* Rereads whether this host forwards IPv6 packets on the interface, because advertisements carry a router
  * flag. The call reads a file in /proc. */
-void neighbor_refresh_router_flag(struct neighbor_endpoint *w);
+void neighbor_refresh_router_flag(struct neighbor_endpoint *endpoint);
 
 /* The sending functions send immediately, and return 0 or a negative errno (-ENETDOWN while the interface is
  * down). */
-int neighbor_send_announcement(struct neighbor_endpoint *w);
+int neighbor_send_announcement(struct neighbor_endpoint *endpoint);
 /* Sends one duplicate address probe. `early` means that the probe runs in advance, before address_acquire()
  * has been called. */
-int neighbor_send_duplicate_probe(struct neighbor_endpoint *w, bool early);
+int neighbor_send_duplicate_probe(struct neighbor_endpoint *endpoint, bool early);
 /* Processes the packets that have already arrived, without waiting for the event loop. */
-void neighbor_receive_pending(struct neighbor_endpoint *w);
-int neighbor_send_verify_request(struct neighbor_endpoint *w, const struct ip *neighbour);
+void neighbor_receive_pending(struct neighbor_endpoint *endpoint);
+int neighbor_send_verify_request(struct neighbor_endpoint *endpoint, const struct ip *neighbour);
 /* Requests the MAC address of `target`, with `source` as the source address, or with none if `source` is
  * NULL. */
 int neighbor_send_mac_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,

@@ -67,15 +67,15 @@ bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anon
 
 /* Returns the node's own address on the interface, preferably in the network of `target`, or NULL. */
 static const struct local_address *select_source_address(const struct network_segment *s,
-                                                         struct vip_manager *t, const struct ip *target)
+                                                         struct vip_manager *manager, const struct ip *target)
 {
-        const struct address_table *all = &t->interfaces.addresses;
+        const struct address_table *all = &manager->interfaces.addresses;
         const struct local_address *other = NULL;
 
         for (size_t i = 0; i < all->count; i++) {
                 const struct local_address *a = &all->list[i];
                 if (a->is_vip || a->ifindex != s->ifindex || a->ip.family != s->family ||
-                    vip_is_managed(t, &a->ip))
+                    vip_is_managed(manager, &a->ip))
                         continue;
                 if (ip_same_network(&a->ip, target, a->prefix))
                         return a;
@@ -87,18 +87,18 @@ static const struct local_address *select_source_address(const struct network_se
 
 /* Sends the ARP or NDP request for one query. Send errors are ignored, so the request counts as unanswered,
  * as if the network had dropped it. */
-static void send_query(const struct network_segment *s, struct vip_manager *t, struct mac own,
+static void send_query(const struct network_segment *s, struct vip_manager *manager, struct mac own,
                        const struct neighbor_query *q)
 {
-        const struct local_address *source = select_source_address(s, t, &q->ip);
+        const struct local_address *source = select_source_address(s, manager, &q->ip);
 
         if (source)
-                neighbor_send_mac_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
+                neighbor_send_mac_request(manager->sender, s->ifindex, own, &source->ip, &q->ip);
         /* If the node has no address in the target's network, also send the request without a source address.
          * Both forms are needed: some routers ignore a request from outside their network, and others ignore
          * one without a source. */
         if (q->may_omit_source && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
-                neighbor_send_mac_request(t->sender, s->ifindex, own, NULL, &q->ip);
+                neighbor_send_mac_request(manager->sender, s->ifindex, own, NULL, &q->ip);
 }
 
 static int listen_for_replies(struct network_segment *s)
@@ -118,18 +118,18 @@ static int listen_for_replies(struct network_segment *s)
         return socket_filter_attach(s->fd, s->family, &senders, &none);
 }
 
-void segment_send_queries(struct network_segment *s, struct vip_manager *t)
+void segment_send_queries(struct network_segment *s, struct vip_manager *manager)
 {
-        const struct net_interface *link = interfaces_by_index(&t->interfaces, s->ifindex);
+        const struct net_interface *link = interfaces_by_index(&manager->interfaces, s->ifindex);
 
         if (!link || (s->count == 0 && !s->listening))
                 return;
         s->error = listen_for_replies(s);
         for (size_t i = 0; !s->error && i < s->count; i++)
-                send_query(s, t, link->mac, &s->query[i]);
+                send_query(s, manager, link->mac, &s->query[i]);
 }
 
-static void record_reply(struct network_segment *s, const struct vip_manager *t,
+static void record_reply(struct network_segment *s, const struct vip_manager *manager,
                          const struct neighbor_packet *packet)
 {
         bool ipv4 = s->family == AF_INET, has_mac = ipv4 || packet->ndp.has_mac;
@@ -138,7 +138,7 @@ static void record_reply(struct network_segment *s, const struct vip_manager *t,
 
         if (!q || (ipv4 ? packet->arp.operation != ARP_REPLY : packet->ndp.type != NDP_ADVERTISEMENT))
                 return;
-        if (has_mac && interfaces_has_mac(&t->interfaces, mac))
+        if (has_mac && interfaces_has_mac(&manager->interfaces, mac))
                 return; /* The reply is from another interface of this node on the same network. */
         q->answered = true;
         for (size_t i = 0; has_mac && i < q->mac_count; i++)
@@ -147,7 +147,7 @@ static void record_reply(struct network_segment *s, const struct vip_manager *t,
                 q->mac[q->mac_count++] = mac;
 }
 
-void segment_receive_replies(struct network_segment *s, const struct vip_manager *t)
+void segment_receive_replies(struct network_segment *s, const struct vip_manager *manager)
 {
         struct neighbor_packet packet;
 
@@ -156,6 +156,6 @@ void segment_receive_replies(struct network_segment *s, const struct vip_manager
                 if (r == -EAGAIN)
                         break;
                 if (r == 1)
-                        record_reply(s, t, &packet);
+                        record_reply(s, manager, &packet);
         }
 }

@@ -46,7 +46,7 @@ void segment_free_unused(struct network_segment **list);
 /* Adds an ARP or NDP request for `ip` to the batch that segment_send_queries() sends next. The caller begins
  * a new batch by setting `count` to 0. Returns false if the batch is full. */
 bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anonymous);
-void segment_send_queries(struct network_segment *s, struct vip_manager *t);
-void segment_receive_replies(struct network_segment *s, const struct vip_manager *t);
+void segment_send_queries(struct network_segment *s, struct vip_manager *manager);
+void segment_receive_replies(struct network_segment *s, const struct vip_manager *manager);
 /* Returns the request for `ip` in the current batch, or NULL. */
 struct neighbor_query *segment_find_query(struct network_segment *s, const struct ip *ip);

@@ -24,12 +24,12 @@ struct address_table {
         uint64_t insertions; /* The number of insertions so far. */
 };
 
-void address_table_free(struct address_table *l);
+void address_table_free(struct address_table *table);
 /* Returns the next entry for `ip` after `after`, or the first one if `after` is NULL. Returns NULL if there
  * is none. All pointers to entries are valid only until an entry is added or removed. */
-struct local_address *address_table_find(const struct address_table *l, const struct ip *ip,
+struct local_address *address_table_find(const struct address_table *table, const struct ip *ip,
                                          const struct local_address *after);
 /* Adds a copy of `a`. Returns 0 or -ENOMEM. */
-int address_table_add(struct address_table *l, const struct local_address *a);
+int address_table_add(struct address_table *table, const struct local_address *a);
 /* Removes an entry. The last entry of `list` moves into its place. */
-void address_table_remove(struct address_table *l, struct local_address *a);
+void address_table_remove(struct address_table *table, struct local_address *a);

@@ -35,10 +35,10 @@ struct netlink_monitor {
 /* Reads the kernel's interface or address table into `fresh`. If the table kept changing during the dump
  * (-EAGAIN), the result is used anyway, and `*ret_again` asks the caller to read again later. The queued
  * notifications will remove any stale entries. */
-static int dump_kernel_table(struct netlink_monitor *w, uint16_t type, struct interfaces *fresh,
+static int dump_kernel_table(struct netlink_monitor *monitor, uint16_t type, struct interfaces *fresh,
                              bool *ret_again)
 {
-        int r = netlink_dump(w->requests, type, interfaces_on_message, fresh);
+        int r = netlink_dump(monitor->requests, type, interfaces_on_message, fresh);
 
         if (r != -EAGAIN)
                 return r;
@@ -49,30 +49,30 @@ static int dump_kernel_table(struct netlink_monitor *w, uint16_t type, struct in
 static void on_retry_timer(uv_timer_t *timer);
 
 /* Reads all interfaces and addresses into new tables, which then replace the old ones. */
-static int read_links_and_addresses(struct netlink_monitor *w)
+static int read_links_and_addresses(struct netlink_monitor *monitor)
 {
         struct interfaces fresh = {0};
         bool again = false;
-        int r = dump_kernel_table(w, RTM_GETLINK, &fresh, &again);
+        int r = dump_kernel_table(monitor, RTM_GETLINK, &fresh, &again);
 
         if (r == 0)
-                r = dump_kernel_table(w, RTM_GETADDR, &fresh, &again);
+                r = dump_kernel_table(monitor, RTM_GETADDR, &fresh, &again);
         if (again || r < 0)
-                uv_timer_start(&w->retry_timer, on_retry_timer, RESYNC_RETRY_MS, 0);
+                uv_timer_start(&monitor->retry_timer, on_retry_timer, RESYNC_RETRY_MS, 0);
         if (r < 0) {
                 interfaces_free(&fresh);
                 return r;
         }
-        fresh.changes += w->tables->changes;
-        fresh.own_changes += w->tables->own_changes + 1;
-        interfaces_free(w->tables);
-        *w->tables = fresh;
+        fresh.changes += monitor->tables->changes;
+        fresh.own_changes += monitor->tables->own_changes + 1;
+        interfaces_free(monitor->tables);
+        *monitor->tables = fresh;
         return 0;
 }
 
-static void reread_links_and_addresses(struct netlink_monitor *w)
+static void reread_links_and_addresses(struct netlink_monitor *monitor)
 {
-        int r = read_links_and_addresses(w);
+        int r = read_links_and_addresses(monitor);
 
         if (r < 0)
                 log_warning(
@@ -82,60 +82,61 @@ static void reread_links_and_addresses(struct netlink_monitor *w)
 
 static void on_retry_timer(uv_timer_t *timer)
 {
-        struct netlink_monitor *w = timer->data;
+        struct netlink_monitor *monitor = timer->data;
 
-        reread_links_and_addresses(w);
-        w->on_change(w->user);
+        reread_links_and_addresses(monitor);
+        monitor->on_change(monitor->user);
 }
 
 /* Receives one rtnetlink notification and applies it to the cached interfaces and addresses. Returns 1 on
  * success, 0 if none is waiting, or a negative errno. -ENOBUFS means that messages were lost. */
-static int receive_notification(struct netlink_monitor *w)
+static int receive_notification(struct netlink_monitor *monitor)
 {
         char buffer[MESSAGE_BUFFER_SIZE];
-        ssize_t size = recv(mnl_socket_get_fd(w->socket), buffer, sizeof(buffer), MSG_DONTWAIT);
+        ssize_t size = recv(mnl_socket_get_fd(monitor->socket), buffer, sizeof(buffer), MSG_DONTWAIT);
 
         if (size == -1)
                 return errno == EAGAIN || errno == EINTR ? 0 : -errno;
-        if (mnl_cb_run(buffer, (size_t)size, 0, 0, interfaces_on_message, w->tables) == MNL_CB_ERROR)
+        if (mnl_cb_run(buffer, (size_t)size, 0, 0, interfaces_on_message, monitor->tables) == MNL_CB_ERROR)
                 return -errno;
         return 1;
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct netlink_monitor *w = poll->data;
-        const uint64_t before = w->tables->changes;
+        struct netlink_monitor *monitor = poll->data;
+        const uint64_t before = monitor->tables->changes;
         bool lost = status < 0;
         int r;
 
-        while ((r = receive_notification(w)) != 0)
+        while ((r = receive_notification(monitor)) != 0)
                 if (r < 0) {
                         lost = true;
                         if (r != -ENOBUFS)
                                 break;
                 }
         if (lost)
-                reread_links_and_addresses(w);
+                reread_links_and_addresses(monitor);
         /* Keep polling after a socket error, because a buffer overrun is reported as one. */
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
         /* Skip the callback if the tables are unchanged, as after a notification that only renews the
          * lifetime of an address. */
-        if (lost || w->tables->changes != before)
-                w->on_change(w->user);
+        if (lost || monitor->tables->changes != before)
+                monitor->on_change(monitor->user);
 }
 
-static int open_notification_socket(struct netlink_monitor *w)
+static int open_notification_socket(struct netlink_monitor *monitor)
 {
         const int size = SOCKET_BUFFER_SIZE;
 
-        w->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
-        if (!w->socket)
+        monitor->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (!monitor->socket)
                 return -errno;
-        if (mnl_socket_bind(w->socket, RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_TC,
+        if (mnl_socket_bind(monitor->socket,
+                            RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_TC,
                             MNL_SOCKET_AUTOPID) == -1)
                 return -errno;
-        int fd = mnl_socket_get_fd(w->socket);
+        int fd = mnl_socket_get_fd(monitor->socket);
         if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size)) == -1)
                 setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
         return 0;
@@ -143,59 +144,59 @@ static int open_notification_socket(struct netlink_monitor *w)
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct netlink_monitor *w = handle->data;
+        struct netlink_monitor *monitor = handle->data;
 
-        if (--w->handles == 0)
-                free(w);
+        if (--monitor->handles == 0)
+                free(monitor);
 }
 
-static int start_monitor(struct netlink_monitor *w, uv_loop_t *loop)
+static int start_monitor(struct netlink_monitor *monitor, uv_loop_t *loop)
 {
-        int r = open_notification_socket(w);
+        int r = open_notification_socket(monitor);
 
         if (r == 0)
-                r = uv_poll_init(loop, &w->poll, mnl_socket_get_fd(w->socket));
+                r = uv_poll_init(loop, &monitor->poll, mnl_socket_get_fd(monitor->socket));
         if (r == 0) {
-                w->handles++;
-                r = uv_poll_start(&w->poll, UV_READABLE, on_readable);
+                monitor->handles++;
+                r = uv_poll_start(&monitor->poll, UV_READABLE, on_readable);
         }
-        return r == 0 ? read_links_and_addresses(w) : r;
+        return r == 0 ? read_links_and_addresses(monitor) : r;
 }
 
 int netlink_monitor_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
                         netlink_monitor_change_fn *on_change, void *user, struct netlink_monitor **ret_watch)
 {
-        struct netlink_monitor *w = calloc(1, sizeof(*w));
+        struct netlink_monitor *monitor = calloc(1, sizeof(*monitor));
         int r;
 
-        if (!w)
+        if (!monitor)
                 return -ENOMEM;
-        *w = (struct netlink_monitor){
+        *monitor = (struct netlink_monitor){
                 .requests = requests, .tables = tables, .on_change = on_change, .user = user};
-        w->poll.data = w->retry_timer.data = w;
-        r = uv_timer_init(loop, &w->retry_timer);
+        monitor->poll.data = monitor->retry_timer.data = monitor;
+        r = uv_timer_init(loop, &monitor->retry_timer);
         if (r < 0) {
-                free(w);
+                free(monitor);
                 return r;
         }
-        w->handles = 1;
-        r = start_monitor(w, loop);
+        monitor->handles = 1;
+        r = start_monitor(monitor, loop);
         if (r < 0) {
-                netlink_monitor_free(w);
+                netlink_monitor_free(monitor);
                 return r;
         }
-        *ret_watch = w;
+        *ret_watch = monitor;
         return 0;
 }
 
-void netlink_monitor_free(struct netlink_monitor *w)
+void netlink_monitor_free(struct netlink_monitor *monitor)
 {
-        if (!w)
+        if (!monitor)
                 return;
-        if (w->handles > 1)
-                uv_close((uv_handle_t *)&w->poll, on_closed);
-        uv_close((uv_handle_t *)&w->retry_timer, on_closed);
-        if (w->socket)
-                mnl_socket_close(w->socket);
-        w->socket = NULL;
+        if (monitor->handles > 1)
+                uv_close((uv_handle_t *)&monitor->poll, on_closed);
+        uv_close((uv_handle_t *)&monitor->retry_timer, on_closed);
+        if (monitor->socket)
+                mnl_socket_close(monitor->socket);
+        monitor->socket = NULL;
 }

@@ -74,32 +74,32 @@ struct drbd_engine *drbd_get_engine(struct data_context *d)
 
 const char *drbd_peer_name(const struct data_context *d)
 {
-        const struct drbd_engine *m = d->engine_state;
+        const struct drbd_engine *drbd = d->engine_state;
 
-        return m->setup.peer == DATA_NO_NODE ? "the other node" : d->settings.node[m->setup.peer].name;
+        return drbd->setup.peer == DATA_NO_NODE ? "the other node" : d->settings.node[drbd->setup.peer].name;
 }
 
 static int engine_init(struct data_context *d)
 {
-        struct drbd_engine *m = calloc(1, sizeof(*m));
+        struct drbd_engine *drbd = calloc(1, sizeof(*drbd));
 
-        if (m == NULL)
+        if (drbd == NULL)
                 abort();
-        d->engine_state = m;
-        if (drbd_setup_init(d, &m->setup) != 0)
+        d->engine_state = drbd;
+        if (drbd_setup_init(d, &drbd->setup) != 0)
                 return -1;
-        m->needs_adjust = m->setup.config_changed;
-        int r = drbd_handler_listen(&m->handler, m->setup.socket);
+        drbd->needs_adjust = drbd->setup.config_changed;
+        int r = drbd_handler_listen(&drbd->handler, drbd->setup.socket);
         if (r != 0) {
-                data_set_status(d, "cannot create socket %s: %s", m->setup.socket, data_error_text(-r));
+                data_set_status(d, "cannot create socket %s: %s", drbd->setup.socket, data_error_text(-r));
                 return -1;
         }
-        d->wakeup_fd = m->handler.listen_fd;
-        drbd_refusal_open_kernel_log(&m->refusal);
+        d->wakeup_fd = drbd->handler.listen_fd;
+        drbd_refusal_open_kernel_log(&drbd->refusal);
         /* If the state file shows that this node was primary when haven-data restarted, report that role
          * until the device has been inspected. */
         if (!epoch_is_none(d->persistent.led) && !d->persistent.left)
-                m->last_observed.role = DATA_ROLE_PRIMARY;
+                drbd->last_observed.role = DATA_ROLE_PRIMARY;
         return 0;
 }
 
@@ -132,24 +132,24 @@ static enum data_step_result start_job(struct data_context *d, char *const argv[
 
 /* Creates the DRBD device and attaches its disk without connecting to the peer; a later `drbdadm adjust`
  * connects. DRBD 8.4 has no `adjust --skip-net`, so it needs three separate commands. */
-static enum data_step_result attach_disk(struct data_context *d, const struct drbd_engine *m)
+static enum data_step_result attach_disk(struct data_context *d, const struct drbd_engine *drbd)
 {
-        char *adm = (char *)m->setup.drbdadm, *config = (char *)m->setup.config,
+        char *adm = (char *)drbd->setup.drbdadm, *config = (char *)drbd->setup.config,
              *resource = d->settings.resource;
         char *steps = "\"$0\" -c \"$1\" new-resource \"$2\"; \"$0\" -c \"$1\" new-minor \"$2\"; "
                       "exec \"$0\" -c \"$1\" attach \"$2\"";
         char *eight[] = {"/bin/sh", "-c", steps, adm, config, resource, NULL};
         char *nine[] = {adm, "-c", config, "adjust", "--skip-net", resource, NULL};
 
-        return start_job(d, m->setup.version >= 9 ? nine : eight, "attach");
+        return start_job(d, drbd->setup.version >= 9 ? nine : eight, "attach");
 }
 
 static enum data_step_result start_drbdadm(struct data_context *d, const char *word, const char *option)
 {
-        struct drbd_engine *m = drbd_get_engine(d);
-        char *argv[] = {m->setup.drbdadm,
+        struct drbd_engine *drbd = drbd_get_engine(d);
+        char *argv[] = {drbd->setup.drbdadm,
                         "-c",
-                        m->setup.config,
+                        drbd->setup.config,
                         (char *)word,
                         (char *)(option ? option : d->settings.resource),
                         option ? d->settings.resource : NULL,
@@ -169,32 +169,32 @@ static const char *last_output_line(struct data_job *job)
         return line ? line + 1 : job->output_tail[0] ? job->output_tail : "no error output";
 }
 
-/* Sets m->has_existing_data if a never synchronized disk contains data from before DRBD was set up. The check
+/* Sets drbd->has_existing_data if a never synchronized disk contains data from before DRBD was set up. The check
  * is skipped if DRBD itself may have written to the disk. Returns false if the disk is unreadable, so that
  * the disk is not reported as empty. */
-static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
+static bool detect_existing_data(struct data_context *d, struct drbd_engine *drbd)
 {
-        bool receives = drbd_is_peer_connected(m) && m->state.peer_disk > DRBD_DISK_INCONSISTENT;
+        bool receives = drbd_is_peer_connected(drbd) && drbd->state.peer_disk > DRBD_DISK_INCONSISTENT;
 
-        if (!m->never_synced || receives || m->state.primary)
+        if (!drbd->never_synced || receives || drbd->state.primary)
                 return true;
         int blank = drbd_disk_is_blank(d->settings.disk, false);
         if (blank < 0)
                 data_set_status(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
-        m->has_existing_data = blank != 1;
+        drbd->has_existing_data = blank != 1;
         return blank >= 0;
 }
 
 /* Handles a data generation that has begun without the peer. That is normal on the last primary, and on a
  * secondary whose primary has lost its disk. Otherwise the device was promoted outside haven, and may have
  * lost acknowledged writes (replication rule K7). Returns true if the generation is legitimate. */
-static bool accept_new_generation(struct data_context *d, const struct drbd_engine *m)
+static bool accept_new_generation(struct data_context *d, const struct drbd_engine *drbd)
 {
         const struct data_persistent_state *p = &d->persistent;
 
         if (p->unproven)
                 return false;
-        if (m->stayed_secondary || epoch_compare(p->led, p->epoch) >= 0 ||
+        if (drbd->stayed_secondary || epoch_compare(p->led, p->epoch) >= 0 ||
             d->desired.begin != DATA_START_VERIFIED)
                 return true;
         data_log_event(d, "this replica was promoted outside haven, so it cannot take over until it has been "
@@ -203,25 +203,25 @@ static bool accept_new_generation(struct data_context *d, const struct drbd_engi
         return false;
 }
 
-static void check_and_save_data_generation(struct data_context *d, struct drbd_engine *m,
+static void check_and_save_data_generation(struct data_context *d, struct drbd_engine *drbd,
                                            const uint64_t generation[static DRBD_GENERATION_COUNT])
 {
-        bool whole =
-                m->state.exists &&
-                (m->state.primary || (drbd_is_peer_connected(m) && m->state.disk == DRBD_DISK_UP_TO_DATE));
+        bool whole = drbd->state.exists &&
+                     (drbd->state.primary ||
+                      (drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_UP_TO_DATE));
         uint64_t remembered = strtoull(d->persistent.note, NULL, 16);
         char text[DATA_ENGINE_NOTE_SIZE];
 
         /* DRBD keeps the identifier at which the nodes parted in the second place. */
         if (remembered != 0 && generation[0] != remembered && generation[1] == remembered)
-                whole |= accept_new_generation(d, m);
-        m->stayed_secondary = !m->state.primary;
-        m->wrote_alone = generation[1] != 0;
-        m->never_synced = generation[0] == DRBD_GENERATION_JUST_CREATED;
-        m->data_outdated = !whole && remembered != 0;
+                whole |= accept_new_generation(d, drbd);
+        drbd->stayed_secondary = !drbd->state.primary;
+        drbd->wrote_alone = generation[1] != 0;
+        drbd->never_synced = generation[0] == DRBD_GENERATION_JUST_CREATED;
+        drbd->data_outdated = !whole && remembered != 0;
         for (size_t i = 0; i < DRBD_GENERATION_COUNT; i++)
-                m->data_outdated &= generation[i] != remembered;
-        if (!whole || m->never_synced || generation[0] == remembered)
+                drbd->data_outdated &= generation[i] != remembered;
+        if (!whole || drbd->never_synced || generation[0] == remembered)
                 return;
         snprintf(text, sizeof(text), "%016" PRIx64, generation[0]);
         text_copy(d->persistent.note, sizeof(d->persistent.note), text);
@@ -229,89 +229,90 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
 }
 
 /* Processes the output of `get-gi`: the generation identifiers, or nothing if there is no metadata. */
-static bool handle_metadata_probe_result(struct data_context *d, struct drbd_engine *m)
+static bool handle_metadata_probe_result(struct data_context *d, struct drbd_engine *drbd)
 {
         uint64_t generation[DRBD_GENERATION_COUNT];
 
-        m->probed_state = m->state;
-        m->resize_checked = false;
-        m->probe_next = data_now_ms() + METADATA_PROBE_INTERVAL_MS;
+        drbd->probed_state = drbd->state;
+        drbd->resize_checked = false;
+        drbd->probe_next = data_now_ms() + METADATA_PROBE_INTERVAL_MS;
         for (const char *at = d->job.output_tail; *at; at += strcspn(at, "\n"), at += *at == '\n')
                 if (drbd_generations_parse(at, generation)) {
-                        check_and_save_data_generation(d, m, generation);
-                        m->has_metadata = true;
-                        return m->probed = detect_existing_data(d, m);
+                        check_and_save_data_generation(d, drbd, generation);
+                        drbd->has_metadata = true;
+                        return drbd->probed = detect_existing_data(d, drbd);
                 }
         /* The device came up or lost its disk while get-gi was running. handle_steady_state() runs get-gi
          * again. */
-        if (m->state.exists)
+        if (drbd->state.exists)
                 return true;
-        m->has_metadata = false;
+        drbd->has_metadata = false;
         /* get-gi prints nothing if the disk has no metadata. */
-        m->probed = WIFEXITED(d->job.status) && d->job.output_tail[strspn(d->job.output_tail, " \n")] == '\0';
-        if (!m->probed)
+        drbd->probed =
+                WIFEXITED(d->job.status) && d->job.output_tail[strspn(d->job.output_tail, " \n")] == '\0';
+        if (!drbd->probed)
                 data_set_status(d, "cannot read the DRBD metadata on %s: %s", d->settings.disk,
                                 last_output_line(&d->job));
-        return m->probed;
+        return drbd->probed;
 }
 
-static bool handle_job_result(struct data_context *d, struct drbd_engine *m)
+static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
 {
         const char *name = d->job.name;
         bool good = WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0;
 
-        m->state_valid = false; /* The command may have changed the state. */
+        drbd->state_valid = false; /* The command may have changed the state. */
         if (strcmp(name, "get-gi") == 0)
-                return handle_metadata_probe_result(d, m);
+                return handle_metadata_probe_result(d, drbd);
         /* The next `drbdadm get-gi` shows whether check-resize has found the metadata. */
         if (strcmp(name, "check-resize") == 0) {
-                m->resize_checked = true;
-                m->probe_next = 0;
+                drbd->resize_checked = true;
+                drbd->probe_next = 0;
                 return true;
         }
         if (strncmp(name, "lv", 2) == 0) {
-                drbd_snapshot_handle_job_result(d, &m->snapshot, m->state.out_of_sync_bytes);
+                drbd_snapshot_handle_job_result(d, &drbd->snapshot, drbd->state.out_of_sync_bytes);
                 return true;
         }
         if (!good) {
                 /* Demotion is expected to fail until the users of the device have been stopped. */
-                m->failure_count += strcmp(name, "secondary") != 0;
-                m->failed_promotions += strcmp(name, "primary") == 0;
-                m->detached &= strcmp(name, "detach") != 0;
+                drbd->failure_count += strcmp(name, "secondary") != 0;
+                drbd->failed_promotions += strcmp(name, "primary") == 0;
+                drbd->detached &= strcmp(name, "detach") != 0;
                 data_set_status(d, "%s%s failed: %s", strcmp(name, "mkfs") == 0 ? "" : "drbdadm ", name,
                                 last_output_line(&d->job));
                 return false;
         }
-        m->failure_count = 0;
+        drbd->failure_count = 0;
         if (strcmp(name, "primary") == 0)
-                m->failed_promotions = 0;
+                drbd->failed_promotions = 0;
         else if (strcmp(name, "adjust") == 0)
-                m->detached = m->needs_adjust = false;
+                drbd->detached = drbd->needs_adjust = false;
         else if (strcmp(name, "attach") == 0)
-                m->detached = false, m->needs_adjust = true;
+                drbd->detached = false, drbd->needs_adjust = true;
         else if (strcmp(name, "create-md") == 0)
-                m->probed = false, m->probe_next = 0;
+                drbd->probed = false, drbd->probe_next = 0;
         else if (strcmp(name, "mkfs") == 0)
-                m->needs_mkfs = false;
+                drbd->needs_mkfs = false;
         else if (strcmp(name, "connect") == 0)
-                m->handler.split_brain = false;
+                drbd->handler.split_brain = false;
         return true;
 }
 
 /* Steps toward the desired state. */
 
 /* Creates DRBD metadata, but only on a blank disk. An operator must decide about a disk with data. */
-static enum data_step_result create_metadata(struct data_context *d, struct drbd_engine *m)
+static enum data_step_result create_metadata(struct data_context *d, struct drbd_engine *drbd)
 {
-        char *argv[] = {m->setup.drbdadm, "-c",        m->setup.config,      "--",
-                        "--force",        "create-md", d->settings.resource, NULL};
+        char *argv[] = {drbd->setup.drbdadm, "-c",        drbd->setup.config,   "--",
+                        "--force",           "create-md", d->settings.resource, NULL};
         int blank = drbd_disk_is_blank(d->settings.disk, true);
 
         if (blank == 1) {
                 data_set_status(d, "creating DRBD metadata on the empty disk %s", d->settings.disk);
                 return start_job(d, argv, "create-md");
         }
-        m->probed = false; /* Probe again: an operator may create the metadata manually. */
+        drbd->probed = false; /* Probe again: an operator may create the metadata manually. */
         if (blank < 0)
                 data_set_status(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
         else if (data_state_node_ever_had_data(&d->persistent))
@@ -329,10 +330,10 @@ static enum data_step_result create_metadata(struct data_context *d, struct drbd
 }
 
 /* Creates a file system on a blank device, so that the device can be mounted. */
-static enum data_step_result create_filesystem(struct data_context *d, struct drbd_engine *m)
+static enum data_step_result create_filesystem(struct data_context *d, struct drbd_engine *drbd)
 {
         char program[DATA_PATH_SIZE];
-        char *argv[] = {program, "-q", m->setup.device, NULL};
+        char *argv[] = {program, "-q", drbd->setup.device, NULL};
 
         text_format(program, sizeof(program), "/sbin/mkfs.%s", d->settings.filesystem);
         data_set_status(d, "creating an empty %s file system", d->settings.filesystem);
@@ -349,81 +350,83 @@ static bool is_rate_limited(uint64_t *next, unsigned pause)
         return false;
 }
 
-static enum data_step_result promote_device(struct data_context *d, struct drbd_engine *m,
+static enum data_step_result promote_device(struct data_context *d, struct drbd_engine *drbd,
                                             enum drbd_action action)
 {
         /* Give up the promotion. The cluster must then assign the group again, in a new epoch (replication
          * rule K5). */
-        if (m->failed_promotions >= COMMAND_ATTEMPTS_MAX) {
-                m->failed_promotions = 0;
+        if (drbd->failed_promotions >= COMMAND_ATTEMPTS_MAX) {
+                drbd->failed_promotions = 0;
                 data_end_primary_epoch(d);
                 return DATA_STEP_FAILED;
         }
         if (!d->promoting && !data_role_enter_epoch(d))
                 return DATA_STEP_FAILED;
-        m->needs_mkfs = d->desired.begin == DATA_START_EMPTY && d->settings.filesystem[0] != '\0' &&
-                        drbd_disk_is_blank(d->settings.disk, false) == 1;
+        drbd->needs_mkfs = d->desired.begin == DATA_START_EMPTY && d->settings.filesystem[0] != '\0' &&
+                           drbd_disk_is_blank(d->settings.disk, false) == 1;
         data_set_status(d, "promoting to primary");
         return start_drbdadm(d, action_commands[action].word, action_commands[action].option);
 }
 
-static bool has_changed_since_probe(const struct drbd_engine *m)
+static bool has_changed_since_probe(const struct drbd_engine *drbd)
 {
-        const struct drbd_state *a = &m->state, *b = &m->probed_state;
+        const struct drbd_state *a = &drbd->state, *b = &drbd->probed_state;
 
         return a->exists != b->exists || a->primary != b->primary || a->disk != b->disk ||
                a->connection != b->connection || a->peer_disk != b->peer_disk ||
                a->io_suspended != b->io_suspended;
 }
 
-static enum data_step_result handle_steady_state(struct data_context *d, struct drbd_engine *m)
+static enum data_step_result handle_steady_state(struct data_context *d, struct drbd_engine *drbd)
 {
         const char *peer = drbd_peer_name(d);
-        unsigned long long missing = (unsigned long long)(m->state.out_of_sync_bytes >> 20);
+        unsigned long long missing = (unsigned long long)(drbd->state.out_of_sync_bytes >> 20);
 
-        if (m->state.disk >= DRBD_DISK_INCONSISTENT && has_changed_since_probe(m))
+        if (drbd->state.disk >= DRBD_DISK_INCONSISTENT && has_changed_since_probe(drbd))
                 return start_drbdadm(d, "get-gi", NULL);
         /* The data was marked as invalid, but DRBD has resynchronized it so quickly that this node never left
          * the synchronous set. Mark the data as valid again. */
-        if (d->persistent.unproven && !m->state.primary && drbd_is_peer_connected(m) &&
-            m->state.disk == DRBD_DISK_UP_TO_DATE && d->desired.set >> d->settings.self & 1)
+        if (d->persistent.unproven && !drbd->state.primary && drbd_is_peer_connected(drbd) &&
+            drbd->state.disk == DRBD_DISK_UP_TO_DATE && d->desired.set >> d->settings.self & 1)
                 data_revalidate_replica(d);
-        if (!m->state.exists)
+        if (!drbd->state.exists)
                 data_set_status(d, "DRBD device is down");
-        else if (m->refusal.text[0] != '\0')
-                data_set_status(d, "%s; %s", m->state.primary ? "primary; no synchronous replica" : "replica",
-                                m->refusal.text);
-        else if (!drbd_is_peer_connected(m) && m->state.primary)
+        else if (drbd->refusal.text[0] != '\0')
+                data_set_status(d, "%s; %s",
+                                drbd->state.primary ? "primary; no synchronous replica" : "replica",
+                                drbd->refusal.text);
+        else if (!drbd_is_peer_connected(drbd) && drbd->state.primary)
                 data_set_status(d, "primary; no synchronous replica: %s is not connected", peer);
-        else if (!drbd_is_peer_connected(m) && m->state.disk == DRBD_DISK_INCONSISTENT && !m->never_synced)
+        else if (!drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_INCONSISTENT &&
+                 !drbd->never_synced)
                 data_set_status(
                         d, "replica with incomplete data; not connected to %s, which has the complete data",
                         peer);
-        else if (!drbd_is_peer_connected(m))
+        else if (!drbd_is_peer_connected(drbd))
                 data_set_status(
                         d,
                         "DRBD is not connected to %s; check that %s is online and that its DRBD port is reachable",
                         peer, peer);
-        else if (m->state.primary && m->state.peer_disk == DRBD_DISK_UP_TO_DATE)
+        else if (drbd->state.primary && drbd->state.peer_disk == DRBD_DISK_UP_TO_DATE)
                 data_set_status(d, "primary; synchronous replica: %s", peer);
-        else if (m->state.primary)
+        else if (drbd->state.primary)
                 data_set_status(d, "primary; %s is catching up, %llu MB remaining", peer, missing);
-        else if (m->state.disk == DRBD_DISK_UP_TO_DATE)
+        else if (drbd->state.disk == DRBD_DISK_UP_TO_DATE)
                 data_set_status(d, "replicating from %s", peer);
         else
                 data_set_status(d, "replica; resynchronizing from %s, %llu MB remaining", peer, missing);
         return DATA_STEP_DONE;
 }
 
-static enum data_step_result resolve_split_brain(struct data_context *d, struct drbd_engine *m)
+static enum data_step_result resolve_split_brain(struct data_context *d, struct drbd_engine *drbd)
 {
         enum data_step_result kept =
-                drbd_snapshot_create(d, &m->snapshot, m->state.disk == DRBD_DISK_INCONSISTENT);
+                drbd_snapshot_create(d, &drbd->snapshot, drbd->state.disk == DRBD_DISK_INCONSISTENT);
 
         if (kept != DATA_STEP_DONE)
                 return kept;
-        if (is_rate_limited(&m->connect_next, CONNECT_RETRY_MS))
-                return handle_steady_state(d, m);
+        if (is_rate_limited(&drbd->connect_next, CONNECT_RETRY_MS))
+                return handle_steady_state(d, drbd);
         data_log_event(
                 d, "split brain: replacing the data of this node with the data of %s%s", drbd_peer_name(d),
                 drbd_snapshot_exists(&d->persistent) ? ""
@@ -434,18 +437,18 @@ static enum data_step_result resolve_split_brain(struct data_context *d, struct 
 
 /* Takes one step toward keeping the data from before an operator's choice (replication rule K12). Returns
  * DATA_STEP_DONE if nothing more can be done for that now. */
-static enum data_step_result keep_data_before_connecting(struct data_context *d, struct drbd_engine *m)
+static enum data_step_result keep_data_before_connecting(struct data_context *d, struct drbd_engine *drbd)
 {
-        m->snapshot.whole = data_must_be_kept(d) && !d->desired.stale && m->setup.peer != DATA_NO_NODE &&
-                            d->desired.owner == m->setup.peer;
-        m->snapshot.never_synced = m->never_synced;
-        if (!m->snapshot.whole || !m->state.exists || m->state.primary ||
-            m->state.disk < DRBD_DISK_INCONSISTENT)
+        drbd->snapshot.whole = data_must_be_kept(d) && !d->desired.stale &&
+                               drbd->setup.peer != DATA_NO_NODE && d->desired.owner == drbd->setup.peer;
+        drbd->snapshot.never_synced = drbd->never_synced;
+        if (!drbd->snapshot.whole || !drbd->state.exists || drbd->state.primary ||
+            drbd->state.disk < DRBD_DISK_INCONSISTENT)
                 return DATA_STEP_DONE;
-        if (d->settings.keep && drbd_has_data_to_lose(m)) {
-                if (m->state.connection != DRBD_STANDALONE)
+        if (d->settings.keep && drbd_has_data_to_lose(drbd)) {
+                if (drbd->state.connection != DRBD_STANDALONE)
                         return DATA_STEP_DONE;
-                enum data_step_result step = drbd_snapshot_create(d, &m->snapshot, false);
+                enum data_step_result step = drbd_snapshot_create(d, &drbd->snapshot, false);
                 if (step != DATA_STEP_DONE)
                         return step;
         }
@@ -453,27 +456,27 @@ static enum data_step_result keep_data_before_connecting(struct data_context *d,
         return DATA_STEP_PENDING;
 }
 
-static enum data_step_result execute_planned_action(struct data_context *d, struct drbd_engine *m,
+static enum data_step_result execute_planned_action(struct data_context *d, struct drbd_engine *drbd,
                                                     const struct drbd_plan *plan)
 {
         switch (plan->action) {
-        case DRBD_ACTION_NONE: return handle_steady_state(d, m);
+        case DRBD_ACTION_NONE: return handle_steady_state(d, drbd);
         case DRBD_ACTION_WAIT: data_set_status(d, "%s", plan->wait_reason); return DATA_STEP_PENDING;
         case DRBD_ACTION_PROMOTE:
-        case DRBD_ACTION_FORCE_PROMOTE: return promote_device(d, m, plan->action);
-        case DRBD_ACTION_DISCARD_MY_DATA: return resolve_split_brain(d, m);
+        case DRBD_ACTION_FORCE_PROMOTE: return promote_device(d, drbd, plan->action);
+        case DRBD_ACTION_DISCARD_MY_DATA: return resolve_split_brain(d, drbd);
         case DRBD_ACTION_CONNECT:
-                if (is_rate_limited(&m->connect_next, m->state.primary && m->refusal.text[0] != '\0'
-                                                              ? REFUSED_RETRY_MS
-                                                              : CONNECT_RETRY_MS))
-                        return handle_steady_state(d, m);
+                if (is_rate_limited(&drbd->connect_next, drbd->state.primary && drbd->refusal.text[0] != '\0'
+                                                                 ? REFUSED_RETRY_MS
+                                                                 : CONNECT_RETRY_MS))
+                        return handle_steady_state(d, drbd);
                 break;
         case DRBD_ACTION_UP:
         case DRBD_ACTION_UP_STANDALONE:
-                if (is_rate_limited(&m->up_next, DEVICE_UP_RETRY_MS))
+                if (is_rate_limited(&drbd->up_next, DEVICE_UP_RETRY_MS))
                         return DATA_STEP_PENDING;
                 if (plan->action == DRBD_ACTION_UP_STANDALONE)
-                        return attach_disk(d, m);
+                        return attach_disk(d, drbd);
                 break;
         case DRBD_ACTION_DETACH:
                 data_log_event(
@@ -482,7 +485,7 @@ static enum data_step_result execute_planned_action(struct data_context *d, stru
                         drbd_peer_name(d));
                 /* Set the flag before the command runs. Otherwise inspect.c would mistake the detach for a
                  * disk failure. */
-                m->detached = true;
+                drbd->detached = true;
                 break;
         default: break;
         }
@@ -492,53 +495,55 @@ static enum data_step_result execute_planned_action(struct data_context *d, stru
 /* Collects the result of the last command, and reads or creates the metadata. */
 static enum data_step_result prepare_device(struct data_context *d, enum data_goal goal)
 {
-        struct drbd_engine *m = drbd_get_engine(d);
+        struct drbd_engine *drbd = drbd_get_engine(d);
         struct drbd_desired_state desired = drbd_build_desired_state(d, goal);
 
         if (data_job_is_running(d))
                 return DATA_STEP_PENDING;
         if (d->job.name != NULL) {
-                bool good = handle_job_result(d, m);
+                bool good = handle_job_result(d, drbd);
                 data_job_clear(d);
-                return good || m->failure_count < COMMAND_ATTEMPTS_MAX ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+                return good || drbd->failure_count < COMMAND_ATTEMPTS_MAX ? DATA_STEP_PENDING
+                                                                          : DATA_STEP_FAILED;
         }
-        if (!m->state_valid) {
+        if (!drbd->state_valid) {
                 data_set_status(d, "cannot read the state of the DRBD device; retrying");
                 return DATA_STEP_PENDING;
         }
-        if (goal == DATA_GOAL_DOWN && !m->state.exists)
-                return handle_steady_state(d, m);
-        if (m->needs_adjust && m->state.exists && !desired.stay_disconnected &&
-            !(desired.in_sync_set && m->state.connection == DRBD_STANDALONE))
+        if (goal == DATA_GOAL_DOWN && !drbd->state.exists)
+                return handle_steady_state(d, drbd);
+        if (drbd->needs_adjust && drbd->state.exists && !desired.stay_disconnected &&
+            !(desired.in_sync_set && drbd->state.connection == DRBD_STANDALONE))
                 return start_drbdadm(d, "adjust", NULL);
-        if ((!m->state.exists || m->never_synced) && !m->probed && data_now_ms() < m->probe_next)
+        if ((!drbd->state.exists || drbd->never_synced) && !drbd->probed && data_now_ms() < drbd->probe_next)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
         /* DRBD expects its metadata at the end of the disk. check-resize moves it there if the disk has
          * grown. */
-        if (!m->probed && !m->state.exists && !m->resize_checked)
+        if (!drbd->probed && !drbd->state.exists && !drbd->resize_checked)
                 return start_drbdadm(d, "check-resize", NULL);
-        if (!m->probed && (!m->state.exists || m->state.disk >= DRBD_DISK_INCONSISTENT))
+        if (!drbd->probed && (!drbd->state.exists || drbd->state.disk >= DRBD_DISK_INCONSISTENT))
                 return start_drbdadm(d, "get-gi", NULL);
-        if (!m->has_metadata && !m->state.exists)
-                return create_metadata(d, m);
+        if (!drbd->has_metadata && !drbd->state.exists)
+                return create_metadata(d, drbd);
         return DATA_STEP_NEXT;
 }
 
 static enum data_step_result plan_and_execute(struct data_context *d, enum data_goal goal)
 {
-        struct drbd_engine *m = drbd_get_engine(d);
+        struct drbd_engine *drbd = drbd_get_engine(d);
         struct drbd_desired_state desired = drbd_build_desired_state(d, goal);
-        struct drbd_plan plan = drbd_plan_next_action(&m->state, &desired);
+        struct drbd_plan plan = drbd_plan_next_action(&drbd->state, &desired);
 
-        return execute_planned_action(d, m, &plan);
+        return execute_planned_action(d, drbd, &plan);
 }
 
 static enum data_step_result start_as_primary(struct data_context *d)
 {
-        struct drbd_engine *m = drbd_get_engine(d);
+        struct drbd_engine *drbd = drbd_get_engine(d);
         enum data_step_result step = prepare_device(d, DATA_GOAL_PRIMARY);
 
-        return step == DATA_STEP_NEXT && m->state.primary && m->needs_mkfs ? create_filesystem(d, m) : step;
+        return step == DATA_STEP_NEXT && drbd->state.primary && drbd->needs_mkfs ? create_filesystem(d, drbd)
+                                                                                 : step;
 }
 
 /* A device that stayed primary while haven was not running gets a new epoch. If the cluster counts the peer as
@@ -546,10 +551,10 @@ static enum data_step_result start_as_primary(struct data_context *d)
  * is acknowledging writes that the peer lacks, so this node gives up the primary role instead. */
 static enum data_step_result update_sync_set(struct data_context *d)
 {
-        const struct drbd_engine *m = drbd_get_engine(d);
+        const struct drbd_engine *drbd = drbd_get_engine(d);
 
         if (!data_role_has_newer_epoch(d) || drbd_build_desired_state(d, DATA_GOAL_PRIMARY).peer_removed ||
-            m->state.connection == DRBD_CONNECTED || m->state.io_suspended)
+            drbd->state.connection == DRBD_CONNECTED || drbd->state.io_suspended)
                 return DATA_STEP_NEXT;
         data_end_primary_epoch(d);
         data_set_status(

@@ -108,8 +108,8 @@ struct drbd_plan {
         enum drbd_action action;
         const char *wait_reason; /* Status message for DRBD_ACTION_WAIT. */
 };
-/* Chooses the next action from the observed state `s` and the desired state `w`. Has no side effects. */
-struct drbd_plan drbd_plan_next_action(const struct drbd_state *s, const struct drbd_desired_state *w);
+/* Chooses the next action from the observed state `s` and the desired state `desired`. Has no side effects. */
+struct drbd_plan drbd_plan_next_action(const struct drbd_state *s, const struct drbd_desired_state *desired);
 /* Replies to a fence-peer request. The kernel receives the reply as the exit status of the handler.
  * DRBD_FENCE_PENDING is never sent; it means that the request stays pending. */
 enum {
@@ -120,7 +120,8 @@ enum {
 /* Returns the reply to a fence-peer request, as one of the constants above. `entered` means that this node
  * has recorded the start of its promotion for the current epoch (data_begin_primary_epoch()), and that this
  * epoch has not ended since. */
-int drbd_choose_fence_reply(const struct drbd_state *s, const struct drbd_desired_state *w, bool entered);
+int drbd_choose_fence_reply(const struct drbd_state *s, const struct drbd_desired_state *desired,
+                            bool entered);
 
 /* Input for generating DRBD's resource file (resource_file.c). */
 struct drbd_resource_file {
@@ -174,11 +175,11 @@ struct drbd_handler_socket {
         bool split_brain; /* DRBD has reported a split brain. Cleared when the nodes reconnect. */
 };
 /* Creates the listening socket at `path`. Returns 0 or a negative errno. */
-int drbd_handler_listen(struct drbd_handler_socket *a, const char *path);
+int drbd_handler_listen(struct drbd_handler_socket *handler, const char *path);
 /* Accepts new connections and reads their requests. */
-void drbd_handler_accept_requests(struct drbd_handler_socket *a);
+void drbd_handler_accept_requests(struct drbd_handler_socket *handler);
 /* Sends `answer` to all pending fence-peer requests and closes their connections. */
-void drbd_handler_reply_all(struct drbd_handler_socket *a, int answer);
+void drbd_handler_reply_all(struct drbd_handler_socket *handler, int answer);
 
 /* The reason why DRBD refuses the connection to the peer (connection_refusal.c). */
 struct drbd_refusal {
@@ -227,10 +228,12 @@ struct drbd_snapshot {
  * Returns DATA_STEP_DONE when the peer's data may overwrite the disk. A disk that is not a logical volume
  * cannot have a snapshot, so it may be overwritten only after an operator has invalidated it
  * (`invalidated`). */
-enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *k, bool invalidated);
+enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *snapshot,
+                                           bool invalidated);
 /* Processes the result of a job that drbd_snapshot_create() started; the names of these jobs begin with "lv".
  * `differs` is the number of bytes that DRBD knows to be out of sync. */
-void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs);
+void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapshot *snapshot,
+                                     uint64_t differs);
 /* Returns true if a snapshot of this node's current data exists. */
 bool drbd_snapshot_exists(const struct data_persistent_state *m);
 /* Removes the snapshot's name from the state file, so that the next split brain gets a new snapshot. The

@@ -52,9 +52,9 @@ struct drbd_engine *drbd_get_engine(struct data_context *d);
 /* Returns the peer's name for messages, or "the other node" if no peer is configured. */
 const char *drbd_peer_name(const struct data_context *d);
 /* Returns true if DRBD is connected to the peer and the peer has an attached disk. */
-bool drbd_is_peer_connected(const struct drbd_engine *m);
+bool drbd_is_peer_connected(const struct drbd_engine *drbd);
 /* Returns true if the disk holds complete data that a resynchronization could overwrite. */
-bool drbd_has_data_to_lose(const struct drbd_engine *m);
+bool drbd_has_data_to_lose(const struct drbd_engine *drbd);
 /* Translates `goal` and the cluster's instructions into the input of plan.c. */
 struct drbd_desired_state drbd_build_desired_state(const struct data_context *d, enum data_goal goal);
 /* Implements data_engine.inspect(). Also replies to pending fence-peer requests. Keeps the previous

@@ -67,17 +67,17 @@ static unsigned detect_module_version(void)
 /* Chooses the DRBD peer: of the other nodes in d->settings, the one with the highest index. There can be two
  * other nodes, because a node that was removed from the group stays in the settings while the primary still
  * waits for it. The node that replaces it is assumed to have a higher index. */
-static void find_peer(const struct data_context *d, struct drbd_setup *m)
+static void find_peer(const struct data_context *d, struct drbd_setup *setup)
 {
-        m->peer = DATA_NO_NODE;
+        setup->peer = DATA_NO_NODE;
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (i != d->settings.self && d->settings.node[i].name[0] != '\0')
-                        m->peer = i;
+                        setup->peer = i;
 }
 
 /* Writes the resource file if its contents have changed. Refuses to overwrite a file that haven did not
  * write. */
-static int write_resource_file(struct data_context *d, struct drbd_setup *m,
+static int write_resource_file(struct data_context *d, struct drbd_setup *setup,
                                const struct drbd_resource_file *file)
 {
         char text[DRBD_RESOURCE_FILE_MAX], there[DRBD_RESOURCE_FILE_MAX], path[DATA_PATH_SIZE];
@@ -103,23 +103,23 @@ static int write_resource_file(struct data_context *d, struct drbd_setup *m,
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
                 return report_error(d, "cannot write %s: %s", path, data_error_text(-r));
-        m->config_changed = had != -ENOENT;
+        setup->config_changed = had != -ENOENT;
         return 0;
 }
 
 /* Writes a private drbd.conf for the commands that haven runs and for the handlers that the kernel runs
  * later. With the system-wide file, DRBD's programs might first contact a server on the internet
  * (usage-count). */
-static int write_drbd_conf(struct data_context *d, struct drbd_setup *m)
+static int write_drbd_conf(struct data_context *d, struct drbd_setup *setup)
 {
         char text[DATA_PATH_SIZE];
 
-        text_format(m->config, sizeof(m->config), "%s/drbd.conf", d->settings.data);
+        text_format(setup->config, sizeof(setup->config), "%s/drbd.conf", d->settings.data);
         size_t n = text_format(text, sizeof(text),
                                "global { usage-count no; }\ninclude \"" RESOURCE_FILE_DIR "/%s.res\";\n",
                                d->settings.resource);
-        int r = file_replace(m->config, text, n, 0600);
-        return r == 0 ? 0 : report_error(d, "cannot write %s: %s", m->config, data_error_text(-r));
+        int r = file_replace(setup->config, text, n, 0600);
+        return r == 0 ? 0 : report_error(d, "cannot write %s: %s", setup->config, data_error_text(-r));
 }
 
 /* Length in bytes of DRBD's shared secret. DRBD gets a value derived from haven's replication secret, never
@@ -135,7 +135,7 @@ static void derive_secret(const struct data_settings *s, char text[static 2 * SE
         sodium_bin2hex(text, 2 * SECRET_SIZE + 1, secret, sizeof(secret));
 }
 
-static int write_config_files(struct data_context *d, struct drbd_setup *m)
+static int write_config_files(struct data_context *d, struct drbd_setup *setup)
 {
         char secret[2 * SECRET_SIZE + 1];
         struct utsname host;
@@ -152,28 +152,28 @@ static int write_config_files(struct data_context *d, struct drbd_setup *m)
         derive_secret(&d->settings, secret);
         const struct drbd_resource_file file = {.version = detect_module_version(),
                                                 .host = host.nodename,
-                                                .device = m->device,
+                                                .device = setup->device,
                                                 .program = program,
-                                                .socket = m->socket,
-                                                .peer = m->peer,
+                                                .socket = setup->socket,
+                                                .peer = setup->peer,
                                                 .secret = secret};
-        m->version = file.version;
+        setup->version = file.version;
         if (file.version < 8)
                 return report_error(
                         d, "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
-        return write_resource_file(d, m, &file) != 0 || write_drbd_conf(d, m) != 0 ? -1 : 0;
+        return write_resource_file(d, setup, &file) != 0 || write_drbd_conf(d, setup) != 0 ? -1 : 0;
 }
 
 /* Keeps the device and disk of the existing resource file while that device is up, even if haven.conf
  * specifies others. Otherwise drbdadm would detach the old disk while it is in use. */
-static void retain_active_device(struct data_context *d, struct drbd_setup *m)
+static void retain_active_device(struct data_context *d, struct drbd_setup *setup)
 {
         char text[DRBD_RESOURCE_FILE_MAX + 1], device[DATA_PATH_SIZE], disk[DATA_PATH_SIZE];
 
         (void)file_read_text(PATH_FORMAT(RESOURCE_FILE_DIR "/%s.res", d->settings.resource), text,
                              sizeof(text));
         if (!drbd_resource_file_parse(text, device, disk) ||
-            (strcmp(device, m->device) == 0 && strcmp(disk, d->settings.disk) == 0))
+            (strcmp(device, setup->device) == 0 && strcmp(disk, d->settings.disk) == 0))
                 return;
         if (access(PATH_FORMAT("/sys/block/%s", strrchr(device, '/') + 1), F_OK) == -1)
                 return;
@@ -181,25 +181,25 @@ static void retain_active_device(struct data_context *d, struct drbd_setup *m)
                        "DRBD still uses device %s on disk %s, but haven.conf now specifies "
                        "device %s on disk %s. To apply the change, run 'systemctl restart "
                        "havend' on this node while the other node is in sync",
-                       device, disk, m->device, d->settings.disk);
-        text_copy(m->device, sizeof(m->device), device);
+                       device, disk, setup->device, d->settings.disk);
+        text_copy(setup->device, sizeof(setup->device), device);
         text_copy(d->settings.disk, sizeof(d->settings.disk), disk);
 }
 
-int drbd_setup_init(struct data_context *d, struct drbd_setup *m)
+int drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
 {
-        text_copy(m->device, sizeof(m->device), d->settings.data);
-        retain_active_device(d, m);
-        m->minor = (unsigned)strtoul(m->device + strcspn(m->device, "0123456789"), NULL, 10);
+        text_copy(setup->device, sizeof(setup->device), d->settings.data);
+        retain_active_device(d, setup);
+        setup->minor = (unsigned)strtoul(setup->device + strcspn(setup->device, "0123456789"), NULL, 10);
         /* haven normally identifies the data by a marker file in the data directory. A raw disk has no such
          * directory, so use the directory of the state file instead. DRBD's generation identifiers identify
          * the data itself. */
         text_copy(d->settings.data, sizeof(d->settings.data), d->settings.memory);
         *strrchr(d->settings.data, '/') = '\0';
-        text_format(m->socket, sizeof(m->socket), "%s/ask", d->settings.data);
-        find_peer(d, m);
-        if (!find_program(&d->settings, "drbdadm", m->drbdadm) ||
-            !find_program(&d->settings, "drbdsetup", m->drbdsetup))
+        text_format(setup->socket, sizeof(setup->socket), "%s/ask", d->settings.data);
+        find_peer(d, setup);
+        if (!find_program(&d->settings, "drbdadm", setup->drbdadm) ||
+            !find_program(&d->settings, "drbdsetup", setup->drbdsetup))
                 return report_error(d, "drbdadm or drbdsetup not found: install drbd-utils");
-        return write_config_files(d, m);
+        return write_config_files(d, setup);
 }

@@ -47,13 +47,13 @@ void drbd_snapshot_forget(struct data_context *d)
         data_state_save(&d->settings, &d->persistent);
 }
 
-static int record_snapshot_started(struct data_context *d, const struct drbd_snapshot *k)
+static int record_snapshot_started(struct data_context *d, const struct drbd_snapshot *snapshot)
 {
         char note[DATA_ENGINE_NOTE_SIZE];
 
         drbd_snapshot_forget(d);
         text_format(note, sizeof(note), "%s%c%s/%s", d->persistent.note[0] ? d->persistent.note : "0",
-                    SEPARATOR_SNAPSHOT_STARTED, k->volume.group, k->name);
+                    SEPARATOR_SNAPSHOT_STARTED, snapshot->volume.group, snapshot->name);
         text_copy(d->persistent.note, sizeof(d->persistent.note), note);
         return data_state_save(&d->settings, &d->persistent);
 }
@@ -126,15 +126,15 @@ static enum data_step_result query_snapshot(struct data_context *d, char *lvm, c
         return start_lvm_job(d, "lvs of it", argv);
 }
 
-static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot *k, const char *why)
+static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot *snapshot, const char *why)
 {
         data_set_status(d, "%s, and is not resynchronized because the snapshot of that data failed: %s",
-                        k->whole ? "this node has data from before an operator chose the group's data"
-                                 : "split brain: this node has data that the primary lacks",
+                        snapshot->whole ? "this node has data from before an operator chose the group's data"
+                                        : "split brain: this node has data that the primary lacks",
                         why);
-        if (!k->failure_logged)
+        if (!snapshot->failure_logged)
                 data_log_event(d, "%s", d->observed.text);
-        k->failure_logged = true;
+        snapshot->failure_logged = true;
 }
 
 /* Processes the result of query_snapshot(): a line such as "files.haven-7.1-20261224-040000/files", possibly
@@ -161,21 +161,21 @@ static void handle_snapshot_query_result(struct data_context *d, struct drbd_sna
 }
 
 /* Names the snapshot after the last epoch in which this node was the primary, and the current time. */
-static void choose_snapshot_name(const struct data_context *d, struct drbd_snapshot *k)
+static void choose_snapshot_name(const struct data_context *d, struct drbd_snapshot *snapshot)
 {
         char epoch[DATA_EPOCH_TEXT_SIZE], date[32];
         time_t now = time(NULL);
         struct tm at;
 
         strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&now, &at));
-        text_format(k->name, sizeof(k->name), "%.60s.haven-%s-%s", k->volume.name,
+        text_format(snapshot->name, sizeof(snapshot->name), "%.60s.haven-%s-%s", snapshot->volume.name,
                     data_epoch_format(d->persistent.led, epoch), date);
 }
 
-static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, struct drbd_snapshot *k)
+static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, struct drbd_snapshot *snapshot)
 {
         char size[32], origin[2 * DRBD_VOLUME_NAME_SIZE];
-        bool thin = k->volume.pool[0] != '\0';
+        bool thin = snapshot->volume.pool[0] != '\0';
         char *argv[] = {lvm,
                         "lvcreate",
                         "--config",
@@ -185,31 +185,31 @@ static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, s
                         "--addtag",
                         "haven",
                         "-n",
-                        k->name,
+                        snapshot->name,
                         thin ? "--setactivationskip" : "-L",
                         thin ? "n" : size,
                         origin,
                         NULL};
 
-        choose_snapshot_name(d, k);
-        snprintf(size, sizeof(size), "%" PRIu64 "m", k->size / MB + 1);
-        snprintf(origin, sizeof(origin), "%s/%s", k->volume.group, k->volume.name);
-        int r = record_snapshot_started(d, k);
+        choose_snapshot_name(d, snapshot);
+        snprintf(size, sizeof(size), "%" PRIu64 "m", snapshot->size / MB + 1);
+        snprintf(origin, sizeof(origin), "%s/%s", snapshot->volume.group, snapshot->volume.name);
+        int r = record_snapshot_started(d, snapshot);
         if (r != 0) {
                 data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
                                 data_error_text(-r));
                 return DATA_STEP_FAILED;
         }
-        data_set_status(d, "creating snapshot %s/%s of the data that only this node has", k->volume.group,
-                        k->name);
+        data_set_status(d, "creating snapshot %s/%s of the data that only this node has",
+                        snapshot->volume.group, snapshot->name);
         return start_lvm_job(d, "lvcreate", argv);
 }
 
-static enum data_step_result report_snapshot_needs_lvm(struct data_context *d, struct drbd_snapshot *k)
+static enum data_step_result report_snapshot_needs_lvm(struct data_context *d, struct drbd_snapshot *snapshot)
 {
         char why[DATA_TEXT_SIZE];
 
-        if (k->never_synced)
+        if (snapshot->never_synced)
                 text_format(
                         why, sizeof(why),
                         "%s is not an LVM volume. Back up any data that you need from this node, then set 'keep = no' in haven.conf to overwrite the disk with the primary's data",
@@ -219,11 +219,12 @@ static enum data_step_result report_snapshot_needs_lvm(struct data_context *d, s
                         why, sizeof(why),
                         "%s is not an LVM volume. Back up any data that you need from this node, then run 'drbdadm invalidate %s' here to overwrite the disk with the primary's data",
                         d->settings.disk, d->settings.resource);
-        report_snapshot_failure(d, k, why);
+        report_snapshot_failure(d, snapshot, why);
         return DATA_STEP_FAILED;
 }
 
-enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *k, bool invalidated)
+enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *snapshot,
+                                           bool invalidated)
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
         struct stat at;
@@ -231,61 +232,62 @@ enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_s
         if (!d->settings.keep || drbd_snapshot_exists(&d->persistent))
                 return DATA_STEP_DONE;
         if (!drbd_disk_is_lvm_volume(d->settings.disk, &at)) {
-                k->failure_logged &= !invalidated;
-                return invalidated ? DATA_STEP_DONE : report_snapshot_needs_lvm(d, k);
+                snapshot->failure_logged &= !invalidated;
+                return invalidated ? DATA_STEP_DONE : report_snapshot_needs_lvm(d, snapshot);
         }
         char *begun = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
-        if (begun == NULL && k->size != 0)
-                return start_lvcreate(d, lvm, k);
-        if (data_now_ms() < k->retry_at)
+        if (begun == NULL && snapshot->size != 0)
+                return start_lvcreate(d, lvm, snapshot);
+        if (data_now_ms() < snapshot->retry_at)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
         if (begun != NULL)
                 return query_snapshot(d, lvm, begun + 1);
-        k->retry_at = data_now_ms() + RETRY_DELAY_MS;
+        snapshot->retry_at = data_now_ms() + RETRY_DELAY_MS;
         return query_volume(d, lvm, &at);
 }
 
-static void handle_volume_query_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
+static void handle_volume_query_result(struct data_context *d, struct drbd_snapshot *snapshot,
+                                       uint64_t differs)
 {
         char why[DATA_TEXT_SIZE];
 
-        if (!drbd_volume_parse(d->job.output_tail, &k->volume)) {
+        if (!drbd_volume_parse(d->job.output_tail, &snapshot->volume)) {
                 report_snapshot_failure(
-                        d, k,
+                        d, snapshot,
                         d->job.output_tail[0]
                                 ? d->job.output_tail
                                 : "the LVM command 'lvs' does not list the DRBD backing disk as a logical volume");
                 return;
         }
-        if (k->whole)
-                differs = k->volume.size;
-        k->size = k->volume.pool[0] ? 1 : drbd_snapshot_size(&k->volume, differs);
-        if (k->size != 0)
+        if (snapshot->whole)
+                differs = snapshot->volume.size;
+        snapshot->size = snapshot->volume.pool[0] ? 1 : drbd_snapshot_size(&snapshot->volume, differs);
+        if (snapshot->size != 0)
                 return;
         text_format(
                 why, sizeof(why),
                 "volume group %s has %" PRIu64 " MB free, and %" PRIu64
                 " MB are needed. Free some space in the volume group, or set 'keep = no' in haven.conf to overwrite this node's data without a snapshot",
-                k->volume.group, k->volume.group_free_bytes / MB,
-                drbd_snapshot_min_size(&k->volume, differs) / MB + 1);
-        report_snapshot_failure(d, k, why);
+                snapshot->volume.group, snapshot->volume.group_free_bytes / MB,
+                drbd_snapshot_min_size(&snapshot->volume, differs) / MB + 1);
+        report_snapshot_failure(d, snapshot, why);
 }
 
-void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
+void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapshot *snapshot, uint64_t differs)
 {
         if (strcmp(d->job.name, "lvs") == 0) {
-                handle_volume_query_result(d, k, differs);
+                handle_volume_query_result(d, snapshot, differs);
                 return;
         }
         if (strcmp(d->job.name, "lvs of it") == 0) {
-                handle_snapshot_query_result(d, k);
+                handle_snapshot_query_result(d, snapshot);
                 return;
         }
-        k->size = 0;
+        snapshot->size = 0;
         if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0) {
-                record_snapshot_created(d, k);
+                record_snapshot_created(d, snapshot);
                 return;
         }
         drbd_snapshot_forget(d);
-        report_snapshot_failure(d, k, d->job.output_tail[0] ? d->job.output_tail : "lvcreate failed");
+        report_snapshot_failure(d, snapshot, d->job.output_tail[0] ? d->job.output_tail : "lvcreate failed");
 }

@@ -19,22 +19,22 @@ struct ipvs_client {
 };
 
 /* Opens the netlink socket. Returns -ENOENT if the kernel has no IPVS or the module ip_vs is not loaded. */
-int ipvs_open(struct ipvs_client *k);
-void ipvs_close(struct ipvs_client *k);
+int ipvs_open(struct ipvs_client *ipvs);
+void ipvs_close(struct ipvs_client *ipvs);
 
 /* Reads the virtual services, sorted, without their servers. The caller frees the table with
  * lb_table_free(). */
-int ipvs_read_services(struct ipvs_client *k, struct lb_table *ret_table);
+int ipvs_read_services(struct ipvs_client *ipvs, struct lb_table *ret_table);
 /* Replaces the servers of `s` with those in the kernel, sorted. */
-int ipvs_read_servers(struct ipvs_client *k, struct virtual_service *s);
+int ipvs_read_servers(struct ipvs_client *ipvs, struct virtual_service *s);
 /* Reads all services with their servers. On failure, the table is empty. */
-int ipvs_read_table(struct ipvs_client *k, struct lb_table *ret_table);
+int ipvs_read_table(struct ipvs_client *ipvs, struct lb_table *ret_table);
 
 /* Reports a change that the kernel rejected. `error` is a negative errno. */
 typedef void ipvs_rejected_fn(void *user, const struct lb_change *c, int error);
 /* Applies the changes in order. A rejected change does not stop the rest; each rejection is passed to
  * `on_refused`, in order. Returns 0, or a negative errno if it is unknown which changes were applied. */
-int ipvs_apply_changes(struct ipvs_client *k, const struct lb_change *change, size_t count,
+int ipvs_apply_changes(struct ipvs_client *ipvs, const struct lb_change *change, size_t count,
                        ipvs_rejected_fn *on_refused, void *user);
 /* Size of the message from ipvs_explain_error(), which explains why the kernel rejected a change and how to
  * fix the problem. */
@@ -58,21 +58,21 @@ struct sync_daemon {
 };
 
 /* Reads the state of both sync daemons into `ret_daemon`, which is indexed by enum sync_role. */
-int ipvs_read_sync_daemons(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2]);
+int ipvs_read_sync_daemons(struct ipvs_client *ipvs, struct sync_daemon ret_daemon[static 2]);
 /* Starts a sync daemon. Returns -EEXIST if it is already running. */
-int ipvs_start_sync_daemon(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d);
+int ipvs_start_sync_daemon(struct ipvs_client *ipvs, enum sync_role role, const struct sync_daemon *d);
 /* Stops a sync daemon. Returns -ESRCH if it is not running. */
-int ipvs_stop_sync_daemon(struct ipvs_client *k, enum sync_role role);
+int ipvs_stop_sync_daemon(struct ipvs_client *ipvs, enum sync_role role);
 
 struct ipvs_info {
         unsigned version; /* IPVS version; 0x010201 means 1.2.1. */
         unsigned connection_table_size;
 };
-int ipvs_get_info(struct ipvs_client *k, struct ipvs_info *ret_info);
+int ipvs_get_info(struct ipvs_client *ipvs, struct ipvs_info *ret_info);
 
 /* Timeouts of idle connection entries, in seconds. In ipvs_timeouts_set(), 0 leaves a timeout unchanged. */
 struct ipvs_timeouts {
         uint32_t tcp_s, tcp_fin_s, udp_s;
 };
-int ipvs_timeouts_read(struct ipvs_client *k, struct ipvs_timeouts *ret_timeouts);
-int ipvs_timeouts_set(struct ipvs_client *k, const struct ipvs_timeouts *t);
+int ipvs_timeouts_read(struct ipvs_client *ipvs, struct ipvs_timeouts *ret_timeouts);
+int ipvs_timeouts_set(struct ipvs_client *ipvs, const struct ipvs_timeouts *t);

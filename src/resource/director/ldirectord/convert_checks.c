@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 struct check_builder;
-typedef int build_check_fn(const struct check_builder *m, struct config_check *c);
+typedef int build_check_fn(const struct check_builder *builder, struct config_check *c);
 static build_check_fn build_http_check, build_proxy_check, build_login_check, build_ftp_check,
         build_ldap_check, build_nntp_check, build_simpletcp_check, build_dns_check, build_sip_check,
         build_radius_check, build_sql_check;
@@ -63,32 +63,35 @@ struct check_builder {
 };
 
 /* Records an error at `line`, or at the server's line if `line` is 0. Returns -EINVAL. */
-static int set_error(const struct check_builder *m, int line, const char *text)
+static int set_error(const struct check_builder *builder, int line, const char *text)
 {
-        m->error->line = line ? line : m->server->line;
-        text_copy(m->error->text, sizeof(m->error->text), text);
+        builder->error->line = line ? line : builder->server->line;
+        text_copy(builder->error->text, sizeof(builder->error->text), text);
         return -EINVAL;
 }
 
 /* Returns the port that the check probes. */
-static uint16_t get_check_port(const struct check_builder *m)
+static uint16_t get_check_port(const struct check_builder *builder)
 {
-        if (m->service->checkport)
-                return m->service->checkport;
-        if (m->server->port)
-                return m->server->port;
-        return ldirectord_default_port(m->service->service) ? ldirectord_default_port(m->service->service)
-                                                            : m->service->port;
+        if (builder->service->checkport)
+                return builder->service->checkport;
+        if (builder->server->port)
+                return builder->server->port;
+        return ldirectord_default_port(builder->service->service)
+                       ? ldirectord_default_port(builder->service->service)
+                       : builder->service->port;
 }
 
-static const char *get_request(const struct check_builder *m)
+static const char *get_request(const struct check_builder *builder)
 {
-        return m->server->request ? m->server->request : m->service->request ? m->service->request : "/";
+        return builder->server->request    ? builder->server->request
+               : builder->service->request ? builder->service->request
+                                           : "/";
 }
 
-static const char *get_expected_response(const struct check_builder *m)
+static const char *get_expected_response(const struct check_builder *builder)
 {
-        const char *receive = m->server->receive ? m->server->receive : m->service->receive;
+        const char *receive = builder->server->receive ? builder->server->receive : builder->service->receive;
 
         return receive ? receive : "";
 }
@@ -104,7 +107,7 @@ static int replace_string(char **field, const char *text)
  * `frame`. If the result has no special characters, it means the same in Perl and in regex(7), and is stored
  * as is. Otherwise it is validated, and stored with the prefix that marks a Perl expression. Returns 0,
  * -EINVAL or -ENOMEM. */
-static int set_expected_response_regex(const struct check_builder *m, char **field, const char *frame,
+static int set_expected_response_regex(const struct check_builder *builder, char **field, const char *frame,
                                        const char *perl)
 {
         bool plain = strcmp(frame, "%s") == 0 && perl[strcspn(perl, "\\^$.[]|()?*+{}")] == '\0';
@@ -122,7 +125,8 @@ static int set_expected_response_regex(const struct check_builder *m, char **fie
                 *field = NULL;
                 return -ENOMEM;
         }
-        if (plain || (!m->server->receive && m->validated->url_length[0] + m->validated->url_length[1] > 0))
+        if (plain || (!builder->server->receive &&
+                      builder->validated->url_length[0] + builder->validated->url_length[1] > 0))
                 return 0;
         struct perl_regex *p = perl_regex_compile(*field, why, sizeof(why));
         perl_regex_free(p);
@@ -130,7 +134,7 @@ static int set_expected_response_regex(const struct check_builder *m, char **fie
                 return 0;
         text_format(text, sizeof(text), "the value of 'receive' is not a valid Perl regular expression: %s",
                     why);
-        return set_error(m, m->server->receive ? 0 : m->service->receive_line, text);
+        return set_error(builder, builder->server->receive ? 0 : builder->service->receive_line, text);
 }
 
 /* Percent-encodes the characters that are not allowed in a URL, as Perl does. Returns an allocated string, or
@@ -151,140 +155,146 @@ static char *percent_encode_url(const char *url)
 
 /* Builds the URL of an HTTP check, such as "http://10.0.0.11:8080/index.html". If the server's own request is
  * already a URL, that URL is used. */
-static int set_url(const struct check_builder *m, char **field)
+static int set_url(const struct check_builder *builder, char **field)
 {
-        char scheme[24], endpoint[SERVER_TEXT_SIZE], *request = percent_encode_url(get_request(m));
+        char scheme[24], endpoint[SERVER_TEXT_SIZE], *request = percent_encode_url(get_request(builder));
         int n = -1;
 
-        snprintf(scheme, sizeof(scheme), "%s://", m->service->service);
-        char *whole = request && m->server->request && m->server->receive ? strstr(request, scheme) : NULL;
+        snprintf(scheme, sizeof(scheme), "%s://", builder->service->service);
+        char *whole = request && builder->server->request && builder->server->receive
+                              ? strstr(request, scheme)
+                              : NULL;
         if (whole)
                 n = asprintf(field, "%s", whole);
         else if (request)
                 n = asprintf(field, "%s%s%s", scheme,
-                             lb_endpoint_format(&m->server->ip, get_check_port(m), endpoint), request);
+                             lb_endpoint_format(&builder->server->ip, get_check_port(builder), endpoint),
+                             request);
         free(request);
         return n == -1 ? -ENOMEM : 0;
 }
 
-static int build_http_check(const struct check_builder *m, struct config_check *c)
+static int build_http_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = set_url(m, &c->http.url);
+        int error = set_url(builder, &c->http.url);
 
-        c->http.method = m->service->head ? METHOD_HEAD : METHOD_GET;
+        c->http.method = builder->service->head ? METHOD_HEAD : METHOD_GET;
         c->http.redirect = HTTP_REDIRECT_FOLLOW;
         c->http.status = (struct status_ranges){.count = 1, .range = {{200, 299}}};
         if (!error)
-                error = replace_string(&c->http.host, m->service->virtualhost);
-        if (!error && get_expected_response(m)[0])
-                error = set_expected_response_regex(m, &c->http.expect, "%s", get_expected_response(m));
+                error = replace_string(&c->http.host, builder->service->virtualhost);
+        if (!error && get_expected_response(builder)[0])
+                error = set_expected_response_regex(builder, &c->http.expect, "%s",
+                                                    get_expected_response(builder));
         return error;
 }
 
 /* Builds an http_proxy check. The check requests the full URL with HTTP/1.0, so the response ends when the
  * connection closes. */
-static int build_proxy_check(const struct check_builder *m, struct config_check *c)
+static int build_proxy_check(const struct check_builder *builder, struct config_check *c)
 {
-        char *url = percent_encode_url(get_request(m) + (get_request(m)[0] == '/'));
+        char *url = percent_encode_url(get_request(builder) + (get_request(builder)[0] == '/'));
         const char *host = url ? strstr(url, "://") : NULL;
 
         if (!url)
                 return -ENOMEM;
-        host = m->service->virtualhost ? m->service->virtualhost : host ? host + 3 : url;
+        host = builder->service->virtualhost ? builder->service->virtualhost : host ? host + 3 : url;
         int n = asprintf(&c->tcp.send, "%s %s HTTP/1.0\\r\\nHost: %.*s\\r\\n\\r\\n",
-                         m->service->head ? "HEAD" : "GET", url, (int)strcspn(host, "/"), host);
+                         builder->service->head ? "HEAD" : "GET", url, (int)strcspn(host, "/"), host);
         free(url);
         if (n == -1)
                 return -ENOMEM;
-        return set_expected_response_regex(m, &c->tcp.expect, "\\AHTTP/1\\.[01] 2(?s:.*)(?m:%s)",
-                                           get_expected_response(m));
+        return set_expected_response_regex(builder, &c->tcp.expect, "\\AHTTP/1\\.[01] 2(?s:.*)(?m:%s)",
+                                           get_expected_response(builder));
 }
 
-static int set_login(const struct check_builder *m, struct config_check *c)
+static int set_login(const struct check_builder *builder, struct config_check *c)
 {
-        int error = replace_string(&c->login.user, m->service->login);
+        int error = replace_string(&c->login.user, builder->service->login);
 
-        c->login.tls = service_types[m->type_index].tls ? LOGIN_TLS_TLS : LOGIN_TLS_NONE;
-        return error ? error : replace_string(&c->login.password, m->service->passwd);
+        c->login.tls = service_types[builder->type_index].tls ? LOGIN_TLS_TLS : LOGIN_TLS_NONE;
+        return error ? error : replace_string(&c->login.password, builder->service->passwd);
 }
 
-static int build_login_check(const struct check_builder *m, struct config_check *c)
+static int build_login_check(const struct check_builder *builder, struct config_check *c)
 {
         if (c->type == CHECK_SMTP)
                 return 0; /* An SMTP check does not log in. */
-        return set_login(m, c);
+        return set_login(builder, c);
 }
 
 /* Builds an FTP check. The check fetches a file only if `request` names one. */
-static int build_ftp_check(const struct check_builder *m, struct config_check *c)
+static int build_ftp_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = set_login(m, c);
+        int error = set_login(builder, c);
 
         if (!error)
-                error = replace_string(&c->login.path, get_request(m) + 1);
-        if (!error && c->login.path && get_expected_response(m)[0])
-                error = set_expected_response_regex(m, &c->login.expect, "%s", get_expected_response(m));
+                error = replace_string(&c->login.path, get_request(builder) + 1);
+        if (!error && c->login.path && get_expected_response(builder)[0])
+                error = set_expected_response_regex(builder, &c->login.expect, "%s",
+                                                    get_expected_response(builder));
         return error;
 }
 
-static int build_ldap_check(const struct check_builder *m, struct config_check *c)
+static int build_ldap_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = m->service->login && m->service->passwd ? set_login(m, c) : 0;
+        int error = builder->service->login && builder->service->passwd ? set_login(builder, c) : 0;
 
-        c->login.tls = service_types[m->type_index].tls ? LOGIN_TLS_TLS : LOGIN_TLS_NONE;
-        return error ? error : replace_string(&c->login.base, get_request(m) + 1);
+        c->login.tls = service_types[builder->type_index].tls ? LOGIN_TLS_TLS : LOGIN_TLS_NONE;
+        return error ? error : replace_string(&c->login.base, get_request(builder) + 1);
 }
 
-static int build_nntp_check(const struct check_builder *m, struct config_check *c)
+static int build_nntp_check(const struct check_builder *builder, struct config_check *c)
 {
         return replace_string(&c->tcp.expect, "^2");
 }
 
-static int build_simpletcp_check(const struct check_builder *m, struct config_check *c)
+static int build_simpletcp_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = replace_string(&c->tcp.send, get_request(m) + 1);
+        int error = replace_string(&c->tcp.send, get_request(builder) + 1);
 
-        if (error || !get_expected_response(m)[0])
+        if (error || !get_expected_response(builder)[0])
                 return error ? error : replace_string(&c->tcp.expect, "^");
         /* Use multi-line mode (?m), because ldirectord matches the expression against each line of the
          * response separately. */
-        return set_expected_response_regex(m, &c->tcp.expect, "(?m:%s)", get_expected_response(m));
+        return set_expected_response_regex(builder, &c->tcp.expect, "(?m:%s)",
+                                           get_expected_response(builder));
 }
 
-static int build_dns_check(const struct check_builder *m, struct config_check *c)
+static int build_dns_check(const struct check_builder *builder, struct config_check *c)
 {
         struct ip address;
-        int error = replace_string(&c->dns.name, get_request(m) + 1);
+        int error = replace_string(&c->dns.name, get_request(builder) + 1);
 
         /* The DNS check can compare the answer with an address, but not with a regular expression. */
-        if (error || ip_parse(get_expected_response(m), &address) < 0)
+        if (error || ip_parse(get_expected_response(builder), &address) < 0)
                 return error;
         c->dns.type = address.family == AF_INET6 ? DNS_AAAA : DNS_A;
         c->dns.expect = calloc(2, sizeof(*c->dns.expect));
-        return c->dns.expect ? replace_string(&c->dns.expect[0], get_expected_response(m)) : -ENOMEM;
+        return c->dns.expect ? replace_string(&c->dns.expect[0], get_expected_response(builder)) : -ENOMEM;
 }
 
-static int build_sql_check(const struct check_builder *m, struct config_check *c)
+static int build_sql_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = replace_string(&c->sql.user, m->service->login);
+        int error = replace_string(&c->sql.user, builder->service->login);
 
         if (!error)
-                error = replace_string(&c->sql.password, m->service->passwd);
+                error = replace_string(&c->sql.password, builder->service->passwd);
         if (!error)
-                error = replace_string(&c->sql.database, m->service->database);
-        return error ? error : replace_string(&c->sql.query, get_request(m) + 1);
+                error = replace_string(&c->sql.database, builder->service->database);
+        return error ? error : replace_string(&c->sql.query, get_request(builder) + 1);
 }
 
 /* Builds a SIP check. Without `login`, the user is "ldirectord", as with `service = sip` in ldirectord. */
-static int build_sip_check(const struct check_builder *m, struct config_check *c)
+static int build_sip_check(const struct check_builder *builder, struct config_check *c)
 {
         char host[HOST_NAME_MAX + 1] = "";
         int n;
 
-        c->sip.transport = m->service->protocol == IPPROTO_UDP ? SIP_UDP : SIP_TCP;
+        c->sip.transport = builder->service->protocol == IPPROTO_UDP ? SIP_UDP : SIP_TCP;
         c->sip.status = (struct status_ranges){.count = 1, .range = {{200, 200}}};
-        if (m->service->login)
-                n = asprintf(&c->sip.uri, "sip:%s", m->service->login);
+        if (builder->service->login)
+                n = asprintf(&c->sip.uri, "sip:%s", builder->service->login);
         else
                 n = gethostname(host, sizeof(host)) == -1 ? -1
                                                           : asprintf(&c->sip.uri, "sip:ldirectord@%s", host);
@@ -293,14 +303,14 @@ static int build_sip_check(const struct check_builder *m, struct config_check *c
 
 /* Builds a RADIUS check. In ldirectord, the RADIUS client gives up after `checktimeout` and an alarm ends the
  * check after `negotiatetimeout`, so the shorter timeout applies. */
-static int build_radius_check(const struct check_builder *m, struct config_check *c)
+static int build_radius_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = replace_string(&c->radius.user, m->service->login);
+        int error = replace_string(&c->radius.user, builder->service->login);
 
-        c->timeout = span_min(c->timeout, span_s((int64_t)m->service->common.checktimeout));
+        c->timeout = span_min(c->timeout, span_s((int64_t)builder->service->common.checktimeout));
         if (!error)
-                error = replace_string(&c->radius.password, m->service->passwd);
-        return error ? error : replace_string(&c->radius.secret, m->service->secret);
+                error = replace_string(&c->radius.password, builder->service->passwd);
+        return error ? error : replace_string(&c->radius.secret, builder->service->secret);
 }
 
 /* Returns the allocated path of an external check's program. A name without a slash is searched for in the
@@ -325,9 +335,9 @@ static char *find_program(const char *name)
 
 /* Builds the command line of an external check. The arguments are the virtual service's address and port, and
  * then the real server's address and port. For a firewall mark service, the first two are the mark and 0. */
-static int build_external_check(const struct check_builder *m, struct config_check *c)
+static int build_external_check(const struct check_builder *builder, struct config_check *c)
 {
-        const struct ldirectord_service *f = m->service;
+        const struct ldirectord_service *f = builder->service;
         const char *command = f->checkcommand ? f->checkcommand : "/bin/true";
         bool perl = f->checktype == LD_CHECK_EXTERNAL_PERL;
         char **argv = calloc(7, sizeof(*argv)), ip[IP_TEXT_SIZE];
@@ -348,17 +358,17 @@ static int build_external_check(const struct check_builder *m, struct config_che
                       all;
         all = all && asprintf(&argv[n++], "%u", f->port) != -1;
         all = all && asprintf(&argv[n++], f->family == AF_INET6 ? "[%s]" : "%s",
-                              ip_format(&m->server->ip, ip)) != -1;
-        all = all && asprintf(&argv[n++], "%u", m->server->port) != -1;
+                              ip_format(&builder->server->ip, ip)) != -1;
+        all = all && asprintf(&argv[n++], "%u", builder->server->port) != -1;
         return all ? 0 : -ENOMEM;
 }
 
 /* Sets the interval and the timeout, which are given in seconds. One success marks a server up, and
  * `failurecount` failures mark it down. */
-static void set_check_timing(const struct check_builder *m, unsigned interval_s, unsigned limit_s,
+static void set_check_timing(const struct check_builder *builder, unsigned interval_s, unsigned limit_s,
                              struct config_check *c)
 {
-        unsigned fall = m->service->common.failurecount;
+        unsigned fall = builder->service->common.failurecount;
 
         c->interval = c->quick = span_s((int64_t)interval_s);
         c->timeout = span_s((int64_t)limit_s);
@@ -366,9 +376,10 @@ static void set_check_timing(const struct check_builder *m, unsigned interval_s,
         c->rise = 1;
 }
 
-static void set_ping_options(const struct check_builder *m, struct config_check *c)
+static void set_ping_options(const struct check_builder *builder, struct config_check *c)
 {
-        int count = (int)(m->service->common.checkcount > 20 ? 20 : m->service->common.checkcount);
+        int count =
+                (int)(builder->service->common.checkcount > 20 ? 20 : builder->service->common.checkcount);
 
         c->icmp.packets = count;
         c->icmp.loss_max = count > 1 ? 99 : 0; /* One reply is enough. */
@@ -376,14 +387,15 @@ static void set_ping_options(const struct check_builder *m, struct config_check 
 }
 
 /* Initializes a TCP connect check, or a ping check for `checktype = ping` and for UDP services. */
-static void build_connect_check(const struct check_builder *m, unsigned interval_s, struct config_check *c)
+static void build_connect_check(const struct check_builder *builder, unsigned interval_s,
+                                struct config_check *c)
 {
-        bool ping = m->service->checktype == LD_CHECK_PING || m->service->protocol == IPPROTO_UDP;
+        bool ping = builder->service->checktype == LD_CHECK_PING || builder->service->protocol == IPPROTO_UDP;
 
         config_check_init(c, ping ? CHECK_ICMP : CHECK_TCP);
-        set_check_timing(m, interval_s, m->service->common.checktimeout, c);
+        set_check_timing(builder, interval_s, builder->service->common.checktimeout, c);
         if (ping)
-                set_ping_options(m, c);
+                set_ping_options(builder, c);
 }
 
 /* Returns the reason why haven cannot perform this service's negotiate check, which sends a request and
@@ -403,15 +415,16 @@ static const char *find_negotiate_limitation(const struct ldirectord_service *f,
         return service_types[row].make ? NULL : service_types[row].lack;
 }
 
-static int build_negotiate_check(const struct check_builder *m, unsigned interval_s, struct config_check *c)
+static int build_negotiate_check(const struct check_builder *builder, unsigned interval_s,
+                                 struct config_check *c)
 {
-        if (find_negotiate_limitation(m->service, get_request(m), m->type_index)) {
-                build_connect_check(m, interval_s, c);
+        if (find_negotiate_limitation(builder->service, get_request(builder), builder->type_index)) {
+                build_connect_check(builder, interval_s, c);
                 return 0;
         }
-        config_check_init(c, service_types[m->type_index].kind);
-        set_check_timing(m, interval_s, m->service->common.negotiatetimeout, c);
-        return service_types[m->type_index].make(m, c);
+        config_check_init(c, service_types[builder->type_index].kind);
+        set_check_timing(builder, interval_s, builder->service->common.negotiatetimeout, c);
+        return service_types[builder->type_index].make(builder, c);
 }
 
 static size_t find_service_type(const struct ldirectord_service *f)
@@ -424,32 +437,33 @@ static size_t find_service_type(const struct ldirectord_service *f)
 }
 
 /* Sets the check's target address, port and name, and verifies that haven-checker would accept the check. */
-static int complete_and_validate_check(const struct check_builder *m, size_t i, struct config_check *c)
+static int complete_and_validate_check(const struct check_builder *builder, size_t i, struct config_check *c)
 {
-        bool uses_defaults = !m->server->request && !m->server->receive && c->type != CHECK_COMMAND;
+        bool uses_defaults =
+                !builder->server->request && !builder->server->receive && c->type != CHECK_COMMAND;
         size_t common_size, url = c->type == CHECK_HTTP ? strlen(c->http.url) : 1;
         uint8_t bytes[CHECK_ENCODED_MAX];
         struct config_check taken;
 
         if (c->type != CHECK_HTTP && c->type != CHECK_COMMAND)
-                c->ip = m->server->ip;
+                c->ip = builder->server->ip;
         if (c->type != CHECK_HTTP && c->type != CHECK_COMMAND && c->type != CHECK_ICMP) {
-                c->port = get_check_port(m);
+                c->port = get_check_port(builder);
                 if (c->port == 0)
-                        return set_error(m, 0,
+                        return set_error(builder, 0,
                                          "the real server has no port to check; add a port or set checkport");
         }
         text_copy(c->name, sizeof(c->name), config_check_type_name(c->type));
-        if (uses_defaults && url <= m->validated->url_length[i])
+        if (uses_defaults && url <= builder->validated->url_length[i])
                 return 0;
         int n = config_check_encode(c, bytes, &common_size);
         if (n < 0 || config_check_decode(bytes, (size_t)n, &taken) < 0)
                 return set_error(
-                        m, m->server->request ? 0 : m->service->request_line,
+                        builder, builder->server->request ? 0 : builder->service->request_line,
                         "cannot create the health check: a value is too large or too long, or contains an invalid character; check the values of 'request', 'receive', 'login' and 'passwd'");
         config_check_destroy(&taken);
         if (uses_defaults)
-                m->validated->url_length[i] = url;
+                builder->validated->url_length[i] = url;
         return 0;
 }
 
@@ -458,13 +472,13 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
                             struct config_check to[static LDIRECTORD_CHECKS_MAX], size_t *ret_count,
                             struct ldirectord_error *ret_error)
 {
-        struct check_builder m = {.service = f,
-                                  .server = s,
-                                  .type_index = find_service_type(f),
-                                  .validated = tried,
-                                  .error = ret_error};
+        struct check_builder builder = {.service = f,
+                                        .server = s,
+                                        .type_index = find_service_type(f),
+                                        .validated = tried,
+                                        .error = ret_error};
         unsigned interval = f->common.checkinterval, rounds = f->connects + 1;
-        bool known = m.type_index < ARRAY_SIZE(service_types);
+        bool known = builder.type_index < ARRAY_SIZE(service_types);
         int error = 0;
 
         *ret_count = 0;
@@ -472,27 +486,27 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
         case LD_CHECK_ON:
         case LD_CHECK_OFF: return 0;
         case LD_CHECK_PING:
-        case LD_CHECK_CONNECT: build_connect_check(&m, interval, &to[(*ret_count)++]); break;
+        case LD_CHECK_CONNECT: build_connect_check(&builder, interval, &to[(*ret_count)++]); break;
         case LD_CHECK_EXTERNAL:
         case LD_CHECK_EXTERNAL_PERL:
                 config_check_init(&to[0], CHECK_COMMAND);
-                set_check_timing(&m, interval, f->common.checktimeout, &to[0]);
-                error = build_external_check(&m, &to[(*ret_count)++]);
+                set_check_timing(&builder, interval, f->common.checktimeout, &to[0]);
+                error = build_external_check(&builder, &to[(*ret_count)++]);
                 break;
         case LD_CHECK_NEGOTIATE:
                 if (known)
-                        error = build_negotiate_check(&m, interval, &to[(*ret_count)++]);
+                        error = build_negotiate_check(&builder, interval, &to[(*ret_count)++]);
                 break;
         /* A numeric `checktype` N: a connect check at every interval, and a full request and response check
          * ("negotiate") at every (N+1)th. */
         case LD_CHECK_CONNECT_AND_NEGOTIATE:
-                build_connect_check(&m, interval, &to[(*ret_count)++]);
+                build_connect_check(&builder, interval, &to[(*ret_count)++]);
                 if (known)
-                        error = build_negotiate_check(&m, interval * rounds, &to[(*ret_count)++]);
+                        error = build_negotiate_check(&builder, interval * rounds, &to[(*ret_count)++]);
                 break;
         }
         for (size_t i = 0; i < *ret_count && !error; i++)
-                error = complete_and_validate_check(&m, i, &to[i]);
+                error = complete_and_validate_check(&builder, i, &to[i]);
         return error;
 }
 

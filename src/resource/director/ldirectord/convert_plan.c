@@ -22,16 +22,16 @@ struct plan_builder {
         struct ldirectord_error *error;
 };
 
-static int set_error(const struct plan_builder *m, int line, const char *format, const char *what)
+static int set_error(const struct plan_builder *builder, int line, const char *format, const char *what)
 {
-        m->error->line = line;
-        snprintf(m->error->text, sizeof(m->error->text), "%s%s", format, what);
+        builder->error->line = line;
+        snprintf(builder->error->text, sizeof(builder->error->text), "%s%s", format, what);
         return -EINVAL;
 }
 
 /* Parses `schedflags`, a comma-separated list of flag names, as for ipvsadm's option -b
  * (parse_sched_flags()). */
-static int parse_scheduler_flags(const struct plan_builder *m, const char *text, uint32_t *ret_flags)
+static int parse_scheduler_flags(const struct plan_builder *builder, const char *text, uint32_t *ret_flags)
 {
         static const struct {
                 const char *name;
@@ -49,15 +49,15 @@ static int parse_scheduler_flags(const struct plan_builder *m, const char *text,
                        (strlen(known[i].name) != n || strncmp(text, known[i].name, n) != 0))
                         i++;
                 if (i == ARRAY_SIZE(known))
-                        return set_error(m, m->from->line, "unknown scheduler flag: ", text);
+                        return set_error(builder, builder->from->line, "unknown scheduler flag: ", text);
                 *ret_flags |= known[i].flag;
         }
         return 0;
 }
 
-static int build_virtual_service(const struct plan_builder *m, struct virtual_service *s)
+static int build_virtual_service(const struct plan_builder *builder, struct virtual_service *s)
 {
-        const struct ldirectord_service *f = m->from;
+        const struct ldirectord_service *f = builder->from;
 
         *s = (struct virtual_service){
                 .key = {.family = f->family,
@@ -73,7 +73,7 @@ static int build_virtual_service(const struct plan_builder *m, struct virtual_se
         if (f->ops && f->protocol == IPPROTO_UDP)
                 s->flags |= SERVICE_ONE_PACKET;
         text_copy(s->scheduler, sizeof(s->scheduler), f->scheduler);
-        return parse_scheduler_flags(m, f->schedflags, &s->flags);
+        return parse_scheduler_flags(builder, f->schedflags, &s->flags);
 }
 
 /* Returns the service's existing server with the same address and port as `r`, or NULL. The caller overwrites
@@ -86,13 +86,13 @@ static struct plan_server *find_duplicate_server(const struct plan_service *s, c
         return NULL;
 }
 
-static void move_checks_to_plan(const struct plan_builder *m, const struct ldirectord_server *s,
+static void move_checks_to_plan(const struct plan_builder *builder, const struct ldirectord_server *s,
                                 struct config_check check[static LDIRECTORD_CHECKS_MAX], size_t count,
                                 struct plan_server *to)
 {
-        const struct lb_service_key k = m->service->service.key;
+        const struct lb_service_key k = builder->service->service.key;
         char key[SERVICE_KEY_TEXT_SIZE], endpoint[SERVER_TEXT_SIZE];
-        struct director_plan *p = m->to;
+        struct director_plan *p = builder->to;
 
         for (size_t i = 0; i < count; i++) {
                 struct plan_check *c = &p->check[p->check_count];
@@ -104,30 +104,31 @@ static void move_checks_to_plan(const struct plan_builder *m, const struct ldire
         }
 }
 
-static int build_server_checks(const struct plan_builder *m, const struct ldirectord_server *s,
+static int build_server_checks(const struct plan_builder *builder, const struct ldirectord_server *s,
                                struct plan_server *to)
 {
         struct config_check check[LDIRECTORD_CHECKS_MAX] = {0};
         size_t count = 0;
-        int error = ldirectord_build_checks(m->from, s, m->validated, check, &count, m->error);
+        int error =
+                ldirectord_build_checks(builder->from, s, builder->validated, check, &count, builder->error);
 
         to->check_count = 0;
         if (!error)
-                move_checks_to_plan(m, s, check, count, to);
+                move_checks_to_plan(builder, s, check, count, to);
         for (size_t i = 0; i < count; i++)
                 config_check_destroy(&check[i]);
         return error;
 }
 
-static void report_warning(const struct plan_builder *m, int line, const char *text)
+static void report_warning(const struct plan_builder *builder, int line, const char *text)
 {
-        if (m->lookup && m->lookup->warn)
-                m->lookup->warn(m->lookup->user, line, text);
+        if (builder->lookup && builder->lookup->warn)
+                builder->lookup->warn(builder->lookup->user, line, text);
 }
 
-static int convert_server(const struct plan_builder *m, const struct ldirectord_server *s)
+static int convert_server(const struct plan_builder *builder, const struct ldirectord_server *s)
 {
-        const struct ldirectord_service *f = m->from;
+        const struct ldirectord_service *f = builder->from;
         struct real_server real = {.ip = s->ip,
                                    .port = s->port,
                                    .forward = s->forward,
@@ -140,14 +141,14 @@ static int convert_server(const struct plan_builder *m, const struct ldirectord_
                 /* The kernel would reject a server whose lower threshold is above its upper one. */
                 real.lower = 0;
                 report_warning(
-                        m, s->line,
+                        builder, s->line,
                         "the real server's lower connection threshold (l:) is ignored, because it is above the upper threshold (u:)");
         }
         if (!f->mark && (real.forward != FORWARD_MASQ || real.port == 0))
                 real.port = f->port; /* Use the port that the kernel's table will show. */
-        to = find_duplicate_server(m->service, &real);
+        to = find_duplicate_server(builder->service, &real);
         if (!to) {
-                to = &m->service->server[m->service->server_count++];
+                to = &builder->service->server[builder->service->server_count++];
                 *to = (struct plan_server){.check = calloc(LDIRECTORD_CHECKS_MAX, sizeof(*to->check))};
         }
         if (!to->check)
@@ -155,7 +156,7 @@ static int convert_server(const struct plan_builder *m, const struct ldirectord_
         to->real = real;
         to->configured_port = s->port;
         to->use = f->checktype == LD_CHECK_OFF ? USE_NEVER : USE_ONCE_HEALTHY;
-        return build_server_checks(m, s, to);
+        return build_server_checks(builder, s, to);
 }
 
 static int duplicate_string(char **field, const char *text)
@@ -166,10 +167,10 @@ static int duplicate_string(char **field, const char *text)
 
 /* Sets the features that only ldirectord files use: the fallback command, `cleanstop` and the maintenance
  * directory. */
-static int convert_ldirectord_only_settings(const struct plan_builder *m)
+static int convert_ldirectord_only_settings(const struct plan_builder *builder)
 {
-        const struct ldirectord_service *f = m->from;
-        struct plan_service *s = m->service;
+        const struct ldirectord_service *f = builder->from;
+        struct plan_service *s = builder->service;
         char endpoint[SERVER_TEXT_SIZE];
         int error = duplicate_string(&s->fallback_command, f->common.fallbackcommand);
 
@@ -179,51 +180,51 @@ static int convert_ldirectord_only_settings(const struct plan_builder *m)
                 snprintf(s->fallback_args, sizeof(s->fallback_args), "%s %s",
                          lb_endpoint_format(&f->ip, f->port, endpoint), lb_protocol_name(f->protocol));
         s->keep_on_stop = !f->common.cleanstop;
-        return error ? error : duplicate_string(&s->maintenance_dir, m->file->maintenancedir);
+        return error ? error : duplicate_string(&s->maintenance_dir, builder->file->maintenancedir);
 }
 
-static void convert_fallback(const struct plan_builder *m)
+static void convert_fallback(const struct plan_builder *builder)
 {
-        const struct ldirectord_service *f = m->from;
+        const struct ldirectord_service *f = builder->from;
         const struct config_real_server *b = &f->common.fallback;
 
         if (!f->common.has_fallback)
                 return;
-        m->service->has_fallback = true;
-        m->service->fallback = (struct real_server){
+        builder->service->has_fallback = true;
+        builder->service->fallback = (struct real_server){
                 .ip = b->ip, .port = b->port ? b->port : f->port, .forward = b->forward, .weight = 1};
 }
 
-static int convert_service(struct plan_builder *m)
+static int convert_service(struct plan_builder *builder)
 {
-        const struct ldirectord_service *f = m->from;
+        const struct ldirectord_service *f = builder->from;
         char text[160];
         int error;
 
-        *m->validated = (struct ldirectord_validation_cache){0};
-        m->service = &m->to->service[m->to->service_count++];
-        *m->service = (struct plan_service){.on_server_failure = f->common.quiescent ? ON_FAILURE_QUIESCE
-                                                                                     : ON_FAILURE_REMOVE,
-                                            .quorum = 1,
-                                            .quorum_down = 1,
-                                            .file = SIZE_MAX,
-                                            .line = f->line,
-                                            .index_in_file = (size_t)(f - m->file->service)};
-        error = build_virtual_service(m, &m->service->service);
+        *builder->validated = (struct ldirectord_validation_cache){0};
+        builder->service = &builder->to->service[builder->to->service_count++];
+        *builder->service = (struct plan_service){
+                .on_server_failure = f->common.quiescent ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
+                .quorum = 1,
+                .quorum_down = 1,
+                .file = SIZE_MAX,
+                .line = f->line,
+                .index_in_file = (size_t)(f - builder->file->service)};
+        error = build_virtual_service(builder, &builder->service->service);
         if (!error)
-                error = convert_ldirectord_only_settings(m);
+                error = convert_ldirectord_only_settings(builder);
         if (error)
                 return error;
-        convert_fallback(m);
-        m->service->server = calloc(f->server_count + 1, sizeof(*m->service->server));
-        if (!m->service->server)
+        convert_fallback(builder);
+        builder->service->server = calloc(f->server_count + 1, sizeof(*builder->service->server));
+        if (!builder->service->server)
                 return -ENOMEM;
         for (size_t i = 0; i < f->server_count && !error; i++)
-                error = convert_server(m, &f->server[i]);
+                error = convert_server(builder, &f->server[i]);
         if (!error && ldirectord_describe_check_limitation(f)[0]) {
                 snprintf(text, sizeof(text), "service %s: %s", f->service,
                          ldirectord_describe_check_limitation(f));
-                report_warning(m, f->line, text);
+                report_warning(builder, f->line, text);
         }
         return error;
 }
@@ -244,15 +245,15 @@ int ldirectord_build_plan(const struct ldirectord_file *f, const struct ldirecto
                           struct director_plan *ret_plan, struct ldirectord_error *ret_error)
 {
         struct ldirectord_validation_cache tried;
-        struct plan_builder m = {
+        struct plan_builder builder = {
                 .file = f, .lookup = lookup, .to = ret_plan, .validated = &tried, .error = ret_error};
         int error;
 
         *ret_plan = (struct director_plan){0};
         error = allocate_plan_arrays(f, ret_plan);
         for (size_t i = 0; i < f->service_count && !error; i++) {
-                m.from = &f->service[i];
-                error = convert_service(&m);
+                builder.from = &f->service[i];
+                error = convert_service(&builder);
         }
         if (error) {
                 plan_free(ret_plan);

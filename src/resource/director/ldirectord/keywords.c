@@ -74,19 +74,19 @@ const struct ldirectord_keyword ldirectord_keywords[] = {
 };
 const size_t ldirectord_keyword_count = ARRAY_SIZE(ldirectord_keywords);
 
-int ldirectord_set_error(struct ldirectord_parser *r, const char *format, ...)
+int ldirectord_set_error(struct ldirectord_parser *parser, const char *format, ...)
 {
         va_list args;
 
-        r->error->line = r->line;
+        parser->error->line = parser->line;
         va_start(args, format);
-        vsnprintf(r->error->text, sizeof(r->error->text), format, args);
+        vsnprintf(parser->error->text, sizeof(parser->error->text), format, args);
         va_end(args);
-        text_trim_partial_utf8(r->error->text);
+        text_trim_partial_utf8(parser->error->text);
         return -EINVAL;
 }
 
-void ldirectord_warn(const struct ldirectord_parser *r, const char *format, ...)
+void ldirectord_warn(const struct ldirectord_parser *parser, const char *format, ...)
 {
         char text[200];
         va_list args;
@@ -95,8 +95,8 @@ void ldirectord_warn(const struct ldirectord_parser *r, const char *format, ...)
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
         text_trim_partial_utf8(text);
-        if (r->lookup && r->lookup->warn)
-                r->lookup->warn(r->lookup->user, r->line, text);
+        if (parser->lookup && parser->lookup->warn)
+                parser->lookup->warn(parser->lookup->user, parser->line, text);
 }
 
 int ldirectord_set_string(char **field, const char *text, size_t n)
@@ -119,55 +119,56 @@ bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n)
 
 /* Stores the value of `logfile` or `monitorfile`, and checks that the file is writable. A `logfile` that does
  * not begin with '/' is a syslog facility. */
-static int parse_log_path(struct ldirectord_parser *r, const struct ldirectord_keyword *w, char **field,
-                          const char *text, size_t n)
+static int parse_log_path(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                          char **field, const char *text, size_t n)
 {
         int error = ldirectord_set_string(field, text, n);
-        bool file = !error && ((*field)[0] == '/' || w->name[0] == 'm');
+        bool file = !error && ((*field)[0] == '/' || keyword->name[0] == 'm');
 
-        if (file && r->lookup && r->lookup->check_writable)
-                error = r->lookup->check_writable(r->lookup->user, *field);
-        return error && error != -ENOMEM ? ldirectord_set_error(r, "unable to open %s: %s: %s", w->name,
-                                                                *field, strerror(-error))
+        if (file && parser->lookup && parser->lookup->check_writable)
+                error = parser->lookup->check_writable(parser->lookup->user, *field);
+        return error && error != -ENOMEM ? ldirectord_set_error(parser, "unable to open %s: %s: %s",
+                                                                keyword->name, *field, strerror(-error))
                                          : error;
 }
 
 /* Returns whether the keyword accepts an empty value, which clears the setting. */
-static bool allows_empty_value(const struct ldirectord_parser *r, const struct ldirectord_keyword *w)
+static bool allows_empty_value(const struct ldirectord_parser *parser,
+                               const struct ldirectord_keyword *keyword)
 {
-        return w->syntax == SYNTAX_QUOTED_OR_EMPTY || w->syntax == SYNTAX_TEXT_OR_EMPTY ||
-               strcmp(w->name, "virtualhost") == 0 ||
-               (!r->service && strcmp(w->name, "fallbackcommand") == 0);
+        return keyword->syntax == SYNTAX_QUOTED_OR_EMPTY || keyword->syntax == SYNTAX_TEXT_OR_EMPTY ||
+               strcmp(keyword->name, "virtualhost") == 0 ||
+               (!parser->service && strcmp(keyword->name, "fallbackcommand") == 0);
 }
 
-static int parse_string(struct ldirectord_parser *r, const struct ldirectord_keyword *w, char **field,
-                        const char *value)
+static int parse_string(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                        char **field, const char *value)
 {
         const char *text = value;
         size_t n = strlen(value);
-        bool plain = w->syntax == SYNTAX_TEXT || w->syntax == SYNTAX_TEXT_OR_EMPTY;
+        bool plain = keyword->syntax == SYNTAX_TEXT || keyword->syntax == SYNTAX_TEXT_OR_EMPTY;
         bool quoted = !plain && ldirectord_unquote(value, &text, &n);
 
-        if ((w->syntax == SYNTAX_QUOTED || w->syntax == SYNTAX_QUOTED_OR_EMPTY) && !quoted)
+        if ((keyword->syntax == SYNTAX_QUOTED || keyword->syntax == SYNTAX_QUOTED_OR_EMPTY) && !quoted)
                 return ldirectord_set_error(
-                        r,
+                        parser,
                         "the value of '%s' must be in double quotes and cannot contain '#'; ldirectord rejects such a line as \"Unknown command\"",
-                        w->name);
-        if (strcmp(w->name, "logfile") == 0 || (n && strcmp(w->name, "monitorfile") == 0))
-                return parse_log_path(r, w, field, text, n);
-        if (n == 0 && !allows_empty_value(r, w))
-                return ldirectord_set_error(r, "%s: no value set; add a value after '='", w->name);
+                        keyword->name);
+        if (strcmp(keyword->name, "logfile") == 0 || (n && strcmp(keyword->name, "monitorfile") == 0))
+                return parse_log_path(parser, keyword, field, text, n);
+        if (n == 0 && !allows_empty_value(parser, keyword))
+                return ldirectord_set_error(parser, "%s: no value set; add a value after '='", keyword->name);
         if (n == 0) {
                 free(*field);
                 *field = NULL;
                 return 0;
         }
-        if (strcmp(w->name, "schedflags") == 0)
+        if (strcmp(keyword->name, "schedflags") == 0)
                 n = strcspn(text, " \t");
-        if (r->service && strcmp(w->name, "receive") == 0)
-                r->service->receive_line = r->line;
-        if (r->service && strcmp(w->name, "request") == 0) {
-                r->service->request_line = r->line;
+        if (parser->service && strcmp(keyword->name, "receive") == 0)
+                parser->service->receive_line = parser->line;
+        if (parser->service && strcmp(keyword->name, "request") == 0) {
+                parser->service->request_line = parser->line;
                 free(*field);
                 *field = ldirectord_normalize_request(text, n);
                 return *field ? 0 : -ENOMEM;
@@ -176,7 +177,7 @@ static int parse_string(struct ldirectord_parser *r, const struct ldirectord_key
 }
 
 /* Parses `smtp`. The value must begin with a host name or address, and the rest is ignored. */
-static int parse_smtp(struct ldirectord_parser *r, char **field, const char *value)
+static int parse_smtp(struct ldirectord_parser *parser, char **field, const char *value)
 {
         size_t n = 0;
 
@@ -184,55 +185,60 @@ static int parse_smtp(struct ldirectord_parser *r, char **field, const char *val
                 n++;
         if (n == 0)
                 return ldirectord_set_error(
-                        r, "smtp must be a mail server's name or address without quotes, not %s", value);
+                        parser, "smtp must be a mail server's name or address without quotes, not %s", value);
         if (value[n])
-                ldirectord_warn(r, "smtp: '%s' is read as '%.*s'; the rest of the value is ignored", value,
-                                (int)n, value);
+                ldirectord_warn(parser, "smtp: '%s' is read as '%.*s'; the rest of the value is ignored",
+                                value, (int)n, value);
         return ldirectord_set_string(field, value, n);
 }
 
 /* Warns if a numeric value has characters besides its `digits`, because these characters are ignored. The
  * number always means seconds or a count, so a unit that starts with 's' is harmless and gets no warning. */
-static void warn_ignored_characters(const struct ldirectord_parser *r, const struct ldirectord_keyword *w,
-                                    const char *value, const char *digits)
+static void warn_ignored_characters(const struct ldirectord_parser *parser,
+                                    const struct ldirectord_keyword *keyword, const char *value,
+                                    const char *digits)
 {
         size_t n = strspn(digits, "0123456789");
         char next = digits[n + strspn(digits + n, " \t\"")];
 
         if (digits != value + (value[0] == '"') || (next && next != 's' && next != '#'))
-                ldirectord_warn(r, "%s: '%s' is read as %.*s; the other characters of the value are ignored",
-                                w->name, value, (int)n, digits);
+                ldirectord_warn(parser,
+                                "%s: '%s' is read as %.*s; the other characters of the value are ignored",
+                                keyword->name, value, (int)n, digits);
 }
 
-static int parse_number(struct ldirectord_parser *r, const struct ldirectord_keyword *w, unsigned *field,
-                        const char *value)
+static int parse_number(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                        unsigned *field, const char *value)
 {
         const char *digits = strpbrk(value, "0123456789");
         unsigned long number = digits ? strtoul(digits, NULL, 10) : 0;
 
-        if (strcmp(w->name, "emailalertfreq") == 0 && digits != value)
+        if (strcmp(keyword->name, "emailalertfreq") == 0 && digits != value)
                 digits = NULL; /* Unlike other numeric values, `emailalertfreq` must begin with a digit. */
-        if (!digits || number > INT32_MAX || (w->syntax == SYNTAX_POSITIVE_NUMBER && number == 0))
-                return ldirectord_set_error(r, "%s must be a number%s", w->name,
-                                            w->syntax == SYNTAX_POSITIVE_NUMBER ? " greater than 0" : "");
+        if (!digits || number > INT32_MAX || (keyword->syntax == SYNTAX_POSITIVE_NUMBER && number == 0))
+                return ldirectord_set_error(parser, "%s must be a number%s", keyword->name,
+                                            keyword->syntax == SYNTAX_POSITIVE_NUMBER ? " greater than 0"
+                                                                                      : "");
         *field = (unsigned)number;
-        warn_ignored_characters(r, w, value, digits);
+        warn_ignored_characters(parser, keyword, value, digits);
         return 0;
 }
 
-static int parse_yes_no(struct ldirectord_parser *r, const struct ldirectord_keyword *w, bool *field,
-                        const char *value)
+static int parse_yes_no(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                        bool *field, const char *value)
 {
         if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
-                return ldirectord_set_error(r, "%s must be 'yes' or 'no', not '%s'", w->name, value);
-        if (r->trailing_space)
+                return ldirectord_set_error(parser, "%s must be 'yes' or 'no', not '%s'", keyword->name,
+                                            value);
+        if (parser->trailing_space)
                 ldirectord_warn(
-                        r, "the trailing space on this line is ignored; ldirectord would reject the line");
+                        parser,
+                        "the trailing space on this line is ignored; ldirectord would reject the line");
         *field = value[0] == 'y';
         return 0;
 }
 
-static int parse_alert_status(struct ldirectord_parser *r, char **field, const char *value)
+static int parse_alert_status(struct ldirectord_parser *parser, char **field, const char *value)
 {
         static const char *const known[] = {"all", "none", "starting", "running", "stopping", "reloading"};
         size_t count = 0;
@@ -245,7 +251,7 @@ static int parse_alert_status(struct ldirectord_parser *r, char **field, const c
                         found = strlen(known[i]) == n && !strncmp(at, known[i], n);
                 if (!found)
                         return ldirectord_set_error(
-                                r,
+                                parser,
                                 "emailalertstatus: unknown status in %s; use all, none, starting, running, stopping or reloading",
                                 value);
                 count += n > 0;
@@ -254,82 +260,84 @@ static int parse_alert_status(struct ldirectord_parser *r, char **field, const c
         }
         if (none && count > 1)
                 return ldirectord_set_error(
-                        r, "emailalertstatus: the value 'none' cannot be combined with other values");
+                        parser, "emailalertstatus: the value 'none' cannot be combined with other values");
         return ldirectord_set_string(field, count ? value : "none", count ? strlen(value) : 4);
 }
 
-struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *r, char *why)
+struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *parser,
+                                                                 char *why)
 {
-        return (struct ldirectord_address_context){.lookup = r->lookup,
-                                                   .family = r->service ? r->service->family : AF_INET,
-                                                   .protocol =
-                                                           r->service ? r->service->protocol : IPPROTO_TCP,
-                                                   .error = why};
+        return (struct ldirectord_address_context){
+                .lookup = parser->lookup,
+                .family = parser->service ? parser->service->family : AF_INET,
+                .protocol = parser->service ? parser->service->protocol : IPPROTO_TCP,
+                .error = why};
 }
 
-int ldirectord_validate_family(struct ldirectord_parser *r, const struct ldirectord_keyword *w)
+int ldirectord_validate_family(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword)
 {
-        bool six = w->name[strlen(w->name) - 1] == '6',
-             section6 = r->service && r->service->family == AF_INET6;
+        bool six = keyword->name[strlen(keyword->name) - 1] == '6',
+             section6 = parser->service && parser->service->family == AF_INET6;
 
-        if (!r->service || six == section6)
+        if (!parser->service || six == section6)
                 return 0;
-        return ldirectord_set_error(r, "%s= cannot be used in a virtual%s section; write %.*s%s= instead",
-                                    w->name, section6 ? "6" : "", (int)(strlen(w->name) - six), w->name,
-                                    section6 ? "6" : "");
+        return ldirectord_set_error(
+                parser, "%s= cannot be used in a virtual%s section; write %.*s%s= instead", keyword->name,
+                section6 ? "6" : "", (int)(strlen(keyword->name) - six), keyword->name, section6 ? "6" : "");
 }
 
-int ldirectord_resolve_fallback(struct ldirectord_parser *r)
+int ldirectord_resolve_fallback(struct ldirectord_parser *parser)
 {
         char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
-        struct ldirectord_common_settings *c = &r->service->common;
+        struct ldirectord_address_context at = ldirectord_get_address_context(parser, why);
+        struct ldirectord_common_settings *c = &parser->service->common;
 
-        if (!r->fallback)
+        if (!parser->fallback)
                 return 0;
-        r->line = r->fallback_line;
-        int error = ldirectord_parse_fallback(&at, r->fallback, &c->fallback);
-        free(r->fallback);
-        r->fallback = NULL;
+        parser->line = parser->fallback_line;
+        int error = ldirectord_parse_fallback(&at, parser->fallback, &c->fallback);
+        free(parser->fallback);
+        parser->fallback = NULL;
         c->has_fallback = true;
-        return error ? ldirectord_set_error(r, "%s", why) : 0;
+        return error ? ldirectord_set_error(parser, "%s", why) : 0;
 }
 
-static int parse_fallback(struct ldirectord_parser *r, const struct ldirectord_keyword *w, const char *value)
+static int parse_fallback(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                          const char *value)
 {
-        bool six = w->name[strlen(w->name) - 1] == '6';
+        bool six = keyword->name[strlen(keyword->name) - 1] == '6';
         char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
-        struct config_real_server *to = six ? &r->file->fallback6 : &r->file->common.fallback;
-        int error = ldirectord_validate_family(r, w);
+        struct ldirectord_address_context at = ldirectord_get_address_context(parser, why);
+        struct config_real_server *to = six ? &parser->file->fallback6 : &parser->file->common.fallback;
+        int error = ldirectord_validate_family(parser, keyword);
 
         if (error)
                 return error;
-        if (r->service) {
-                r->fallback_line = r->line;
-                return ldirectord_set_string(&r->fallback, value, strlen(value));
+        if (parser->service) {
+                parser->fallback_line = parser->line;
+                return ldirectord_set_string(&parser->fallback, value, strlen(value));
         }
         at.family = six ? AF_INET6 : AF_INET;
         at.protocol = 0;
         if (ldirectord_parse_fallback(&at, value, to) < 0)
-                return ldirectord_set_error(r, "%s", why);
-        *(six ? &r->file->has_fallback6 : &r->file->common.has_fallback) = true;
+                return ldirectord_set_error(parser, "%s", why);
+        *(six ? &parser->file->has_fallback6 : &parser->file->common.has_fallback) = true;
         return 0;
 }
 
 /* Parses `execute`, which names the configuration of another ldirectord instance that runs together with this
  * one. */
-static int parse_execute(struct ldirectord_parser *r, const char *value)
+static int parse_execute(struct ldirectord_parser *parser, const char *value)
 {
-        struct ldirectord_file *f = r->file;
+        struct ldirectord_file *f = parser->file;
 
         if (!value[0])
-                return ldirectord_set_error(r, "execute: no value set; add a command after '='");
+                return ldirectord_set_error(parser, "execute: no value set; add a command after '='");
         for (size_t i = 0; i < f->execute_count; i++)
                 if (strcmp(f->execute[i], value) == 0)
                         return 0;
         if (f->execute_count == LDIRECTORD_EXECUTE_MAX)
-                return ldirectord_set_error(r, "too many 'execute' lines; the maximum is %d",
+                return ldirectord_set_error(parser, "too many 'execute' lines; the maximum is %d",
                                             LDIRECTORD_EXECUTE_MAX);
         char **grown = reallocarray(f->execute, f->execute_count + 1, sizeof(*grown));
         char *name = strdup(value);
@@ -343,45 +351,47 @@ static int parse_execute(struct ldirectord_parser *r, const char *value)
         return 0;
 }
 
-static int parse_custom_syntax(struct ldirectord_parser *r, const struct ldirectord_keyword *w, void *field,
-                               const char *value)
+static int parse_custom_syntax(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                               void *field, const char *value)
 {
-        if (strcmp(w->name, "emailalertstatus") == 0)
-                return parse_alert_status(r, field, value);
-        if (strcmp(w->name, "smtp") == 0)
-                return parse_smtp(r, field, value);
-        if (strncmp(w->name, "fallback", 8) == 0)
-                return parse_fallback(r, w, value);
-        if (strcmp(w->name, "execute") == 0)
-                return parse_execute(r, value);
-        return ldirectord_parse_service_value(r, w, value);
+        if (strcmp(keyword->name, "emailalertstatus") == 0)
+                return parse_alert_status(parser, field, value);
+        if (strcmp(keyword->name, "smtp") == 0)
+                return parse_smtp(parser, field, value);
+        if (strncmp(keyword->name, "fallback", 8) == 0)
+                return parse_fallback(parser, keyword, value);
+        if (strcmp(keyword->name, "execute") == 0)
+                return parse_execute(parser, value);
+        return ldirectord_parse_service_value(parser, keyword, value);
 }
 
-int ldirectord_parse_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w, const char *value)
+int ldirectord_parse_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                           const char *value)
 {
-        void *field =
-                r->service ? (char *)r->service + w->service_offset : (char *)r->file + w->global_offset;
-        struct ldirectord_common_settings *c = r->service ? &r->service->common : &r->file->common;
+        void *field = parser->service ? (char *)parser->service + keyword->service_offset
+                                      : (char *)parser->file + keyword->global_offset;
+        struct ldirectord_common_settings *c =
+                parser->service ? &parser->service->common : &parser->file->common;
 
-        if ((size_t)(w - ldirectord_keywords) < 32)
-                c->given |= 1U << (w - ldirectord_keywords);
-        if (strcmp(w->name, "checkcount") == 0)
-                ldirectord_warn(r, "checkcount option is deprecated: please see 'failurecount'");
-        switch (w->syntax) {
+        if ((size_t)(keyword - ldirectord_keywords) < 32)
+                c->given |= 1U << (keyword - ldirectord_keywords);
+        if (strcmp(keyword->name, "checkcount") == 0)
+                ldirectord_warn(parser, "checkcount option is deprecated: please see 'failurecount'");
+        switch (keyword->syntax) {
         case SYNTAX_NUMBER:
-        case SYNTAX_POSITIVE_NUMBER: return parse_number(r, w, field, value);
-        case SYNTAX_YES_NO: return parse_yes_no(r, w, field, value);
+        case SYNTAX_POSITIVE_NUMBER: return parse_number(parser, keyword, field, value);
+        case SYNTAX_YES_NO: return parse_yes_no(parser, keyword, field, value);
         case SYNTAX_QUOTED:
         case SYNTAX_QUOTED_OR_EMPTY:
         case SYNTAX_MAYBE_QUOTED:
         case SYNTAX_TEXT:
-        case SYNTAX_TEXT_OR_EMPTY: return parse_string(r, w, field, value);
-        case SYNTAX_CUSTOM: return parse_custom_syntax(r, w, field, value);
+        case SYNTAX_TEXT_OR_EMPTY: return parse_string(parser, keyword, field, value);
+        case SYNTAX_CUSTOM: return parse_custom_syntax(parser, keyword, field, value);
         case SYNTAX_OBSOLETE:
                 return ldirectord_set_error(
-                        r,
+                        parser,
                         "the setting '%s' is deprecated and no longer accepted; use 'checktimeout' and 'negotiatetimeout'",
-                        w->name);
+                        keyword->name);
         }
         return 0;
 }

@@ -62,53 +62,54 @@ static size_t hash_key(const struct ldirectord_service *s)
 }
 
 /* Returns the hash slot of the service with the same key as `s`, or the empty slot where `s` belongs. */
-static size_t *find_hash_slot(const struct ldirectord_parser *r, const struct ldirectord_service *s)
+static size_t *find_hash_slot(const struct ldirectord_parser *parser, const struct ldirectord_service *s)
 {
-        size_t at = hash_key(s) & (r->slot_count - 1);
+        size_t at = hash_key(s) & (parser->slot_count - 1);
 
-        while (r->slot[at] && !has_same_key(&r->file->service[r->slot[at] - 1], s))
-                at = (at + 1) & (r->slot_count - 1);
-        return &r->slot[at];
+        while (parser->slot[at] && !has_same_key(&parser->file->service[parser->slot[at] - 1], s))
+                at = (at + 1) & (parser->slot_count - 1);
+        return &parser->slot[at];
 }
 
 /* Doubles the capacity of the service array, and rebuilds the hash table. */
-static int grow_service_table(struct ldirectord_parser *r)
+static int grow_service_table(struct ldirectord_parser *parser)
 {
-        struct ldirectord_file *f = r->file;
-        size_t capacity = r->capacity ? 2 * r->capacity : 16, *slot = calloc(2 * capacity, sizeof(*slot));
+        struct ldirectord_file *f = parser->file;
+        size_t capacity = parser->capacity ? 2 * parser->capacity : 16,
+               *slot = calloc(2 * capacity, sizeof(*slot));
         struct ldirectord_service *grown = slot ? reallocarray(f->service, capacity, sizeof(*grown)) : NULL;
 
         if (!grown) {
                 free(slot);
                 return -ENOMEM;
         }
-        free(r->slot);
+        free(parser->slot);
         f->service = grown;
-        r->capacity = capacity;
-        r->slot = slot;
-        r->slot_count = 2 * capacity;
+        parser->capacity = capacity;
+        parser->slot = slot;
+        parser->slot_count = 2 * capacity;
         for (size_t i = 0; i < f->service_count; i++)
-                *find_hash_slot(r, &f->service[i]) = i + 1;
+                *find_hash_slot(parser, &f->service[i]) = i + 1;
         return 0;
 }
 
-static int open_service_section(struct ldirectord_parser *r, const char *value, sa_family_t family)
+static int open_service_section(struct ldirectord_parser *parser, const char *value, sa_family_t family)
 {
-        struct ldirectord_file *f = r->file;
+        struct ldirectord_file *f = parser->file;
         struct ldirectord_service *s;
         char why[LDIRECTORD_ERROR_SIZE] = "";
         struct ldirectord_address_context at;
 
-        if (f->service_count == r->capacity && grow_service_table(r) < 0)
+        if (f->service_count == parser->capacity && grow_service_table(parser) < 0)
                 return -ENOMEM;
         s = &f->service[f->service_count++];
         *s = (struct ldirectord_service){
-                .line = r->line, .family = family, .protocol = IPPROTO_TCP, .scheduler = "wrr"};
-        r->service = s;
-        at = ldirectord_get_address_context(r, why);
-        if (ldirectord_parse_virtual(&at, value, &s->ip, r->port, &s->mark) < 0)
-                return ldirectord_set_error(r, "%s", why);
-        bool dns = strcmp(r->port, "53") == 0 || strcmp(r->port, "domain") == 0;
+                .line = parser->line, .family = family, .protocol = IPPROTO_TCP, .scheduler = "wrr"};
+        parser->service = s;
+        at = ldirectord_get_address_context(parser, why);
+        if (ldirectord_parse_virtual(&at, value, &s->ip, parser->port, &s->mark) < 0)
+                return ldirectord_set_error(parser, "%s", why);
+        bool dns = strcmp(parser->port, "53") == 0 || strcmp(parser->port, "domain") == 0;
         s->protocol = s->mark ? 0 : dns ? IPPROTO_UDP : IPPROTO_TCP;
         return 0;
 }
@@ -134,33 +135,33 @@ static void set_default_service_type(struct ldirectord_service *s)
 
 /* Ends the `virtual` section that is being parsed. Resolves the settings that depend on the protocol, and
  * rejects a duplicate service. */
-static int close_service_section(struct ldirectord_parser *r)
+static int close_service_section(struct ldirectord_parser *parser)
 {
-        struct ldirectord_service *s = r->service;
+        struct ldirectord_service *s = parser->service;
         char why[LDIRECTORD_ERROR_SIZE] = "";
         struct ldirectord_address_context at;
 
         if (!s)
                 return 0;
-        r->line = s->line; /* Report errors at the section's first line. */
-        at = ldirectord_get_address_context(r, why);
-        if (!s->mark && ldirectord_parse_port(&at, r->port, &s->port) < 0)
-                return ldirectord_set_error(r, "%s", why);
-        int error = ldirectord_resolve_fallback(r);
+        parser->line = s->line; /* Report errors at the section's first line. */
+        at = ldirectord_get_address_context(parser, why);
+        if (!s->mark && ldirectord_parse_port(&at, parser->port, &s->port) < 0)
+                return ldirectord_set_error(parser, "%s", why);
+        int error = ldirectord_resolve_fallback(parser);
         if (error)
                 return error;
-        r->line = s->line;
+        parser->line = s->line;
         set_default_service_type(s);
-        r->service = NULL;
-        size_t *slot = find_hash_slot(r, s);
+        parser->service = NULL;
+        size_t *slot = find_hash_slot(parser, s);
         if (*slot)
-                return ldirectord_set_error(r, "duplicate virtual server, see line %d",
-                                            r->file->service[*slot - 1].line);
-        *slot = r->file->service_count;
+                return ldirectord_set_error(parser, "duplicate virtual server, see line %d",
+                                            parser->file->service[*slot - 1].line);
+        *slot = parser->file->service_count;
         return 0;
 }
 
-static int parse_global_line(struct ldirectord_parser *r, const char *line)
+static int parse_global_line(struct ldirectord_parser *parser, const char *line)
 {
         const char *value;
 
@@ -170,25 +171,25 @@ static int parse_global_line(struct ldirectord_parser *r, const char *line)
                 bool six = line[7] == '6';
                 const char *rest = line + 7 + six + strspn(line + 7 + six, " \t");
                 if (*rest == '=')
-                        return open_service_section(r, rest + 1 + strspn(rest + 1, " \t"),
+                        return open_service_section(parser, rest + 1 + strspn(rest + 1, " \t"),
                                                     six ? AF_INET6 : AF_INET);
         }
         if (strcmp(line, "supervised") == 0) {
-                r->file->supervised = true;
+                parser->file->supervised = true;
                 ldirectord_warn(
-                        r,
+                        parser,
                         "please update your config not to use a bare supervised directive; write supervised=yes");
                 return 0;
         }
-        const struct ldirectord_keyword *w = find_keyword(line, SCOPE_GLOBAL, &value);
-        if (w)
-                return ldirectord_parse_value(r, w, value);
+        const struct ldirectord_keyword *keyword = find_keyword(line, SCOPE_GLOBAL, &value);
+        if (keyword)
+                return ldirectord_parse_value(parser, keyword, value);
         bool indented = line[0] == ' ' || line[0] == '\t';
         const char *why = !indented ? ""
                           : strspn(line, " ") < 4 && line[0] != '\t'
                                   ? " (indent the lines of a section with a tab or four spaces)"
                                   : " (this line is outside any section; an empty line ends a section)";
-        return ldirectord_set_error(r, "Unknown command %.100s%s", line, why);
+        return ldirectord_set_error(parser, "Unknown command %.100s%s", line, why);
 }
 
 /* Removes trailing spaces and tabs, and returns whether there were any. A line that contains only whitespace
@@ -207,12 +208,12 @@ static bool trim_trailing_space(char *line)
 
 /* Strips the comment and the indentation from the line. Returns false if the line does not belong to the
  * `virtual` section that is being parsed. */
-static bool extract_section_line(struct ldirectord_parser *r, char *line, const char **ret_text)
+static bool extract_section_line(struct ldirectord_parser *parser, char *line, const char **ret_text)
 {
         size_t indent = 0, i = 0;
 
         line[strcspn(line, "#")] = '\0';
-        r->trailing_space |= trim_trailing_space(line);
+        parser->trailing_space |= trim_trailing_space(line);
         for (; line[i] == ' ' || line[i] == '\t'; i++)
                 indent += line[i] == '\t' ? 4 : 1;
         *ret_text = line + i;
@@ -221,33 +222,33 @@ static bool extract_section_line(struct ldirectord_parser *r, char *line, const 
         return indent >= 4 && (line[i] != '\0' || indent > 4);
 }
 
-static int parse_line(struct ldirectord_parser *r, char *line)
+static int parse_line(struct ldirectord_parser *parser, char *line)
 {
         const char *text, *value;
         int error;
 
-        r->trailing_space = trim_trailing_space(line);
-        if (!r->service)
-                return parse_global_line(r, line);
+        parser->trailing_space = trim_trailing_space(line);
+        if (!parser->service)
+                return parse_global_line(parser, line);
         if (line[strspn(line, " \t")] == '#')
                 return 0;
         char *whole = strdup(line);
         if (!whole)
                 return -ENOMEM;
-        if (extract_section_line(r, line, &text)) {
-                const struct ldirectord_keyword *w = find_keyword(text, SCOPE_SERVICE, &value);
-                error = w ? ldirectord_parse_value(r, w, value)
+        if (extract_section_line(parser, line, &text)) {
+                const struct ldirectord_keyword *keyword = find_keyword(text, SCOPE_SERVICE, &value);
+                error = keyword ? ldirectord_parse_value(parser, keyword, value)
                         : text[0]
-                                ? ldirectord_set_error(r, "Unknown command %.100s", text)
+                                ? ldirectord_set_error(parser, "Unknown command %.100s", text)
                                 : ldirectord_set_error(
-                                          r,
+                                          parser,
                                           "the line contains only spaces, which ldirectord rejects as \"Unknown command\"; remove the spaces");
         } else {
-                int at = r->line;
-                error = close_service_section(r);
+                int at = parser->line;
+                error = close_service_section(parser);
                 if (!error) {
-                        r->line = at;
-                        error = parse_global_line(r, whole);
+                        parser->line = at;
+                        error = parse_global_line(parser, whole);
                 }
         }
         free(whole);
@@ -258,16 +259,17 @@ static int parse_line(struct ldirectord_parser *r, char *line)
 static int inherit_global_settings(struct ldirectord_file *f, struct ldirectord_service *s)
 {
         for (size_t i = 0; i < ldirectord_keyword_count; i++) {
-                const struct ldirectord_keyword *w = &ldirectord_keywords[i];
-                if (!(w->scope & SCOPE_GLOBAL) || !(w->scope & SCOPE_SERVICE) || (s->common.given & 1U << i))
+                const struct ldirectord_keyword *keyword = &ldirectord_keywords[i];
+                if (!(keyword->scope & SCOPE_GLOBAL) || !(keyword->scope & SCOPE_SERVICE) ||
+                    (s->common.given & 1U << i))
                         continue;
-                void *from = (char *)f + w->global_offset, *to = (char *)s + w->service_offset;
-                if (w->syntax == SYNTAX_YES_NO)
+                void *from = (char *)f + keyword->global_offset, *to = (char *)s + keyword->service_offset;
+                if (keyword->syntax == SYNTAX_YES_NO)
                         *(bool *)to = *(bool *)from;
-                else if (w->syntax == SYNTAX_NUMBER || w->syntax == SYNTAX_POSITIVE_NUMBER)
+                else if (keyword->syntax == SYNTAX_NUMBER || keyword->syntax == SYNTAX_POSITIVE_NUMBER)
                         *(unsigned *)to = *(unsigned *)from;
-                else if (w->syntax != SYNTAX_OBSOLETE && strcmp(w->name, "fallback") != 0 &&
-                         strcmp(w->name, "fallback6") != 0 && *(char **)from &&
+                else if (keyword->syntax != SYNTAX_OBSOLETE && strcmp(keyword->name, "fallback") != 0 &&
+                         strcmp(keyword->name, "fallback6") != 0 && *(char **)from &&
                          ldirectord_set_string(to, *(char **)from, strlen(*(char **)from)) < 0)
                         return -ENOMEM;
         }
@@ -299,16 +301,16 @@ static void apply_default_timeouts(const struct ldirectord_common_settings *f,
 /* Index of "checkinterval" in ldirectord_keywords. */
 #define CHECKINTERVAL_INDEX 2
 
-static int apply_defaults_to_services(struct ldirectord_parser *r)
+static int apply_defaults_to_services(struct ldirectord_parser *parser)
 {
-        struct ldirectord_file *f = r->file;
+        struct ldirectord_file *f = parser->file;
         int error = 0;
 
         for (size_t i = 0; i < f->service_count && !error; i++) {
                 if (!f->fork && (f->service[i].common.given & 1U << CHECKINTERVAL_INDEX)) {
-                        r->line = f->service[i].line;
+                        parser->line = f->service[i].line;
                         ldirectord_warn(
-                                r,
+                                parser,
                                 "'checkinterval' in a virtual service is ignored when fork=no; set 'checkinterval' globally, or set fork=yes");
                         f->service[i].common.given &= ~(1U << CHECKINTERVAL_INDEX);
                 }
@@ -322,23 +324,24 @@ static int apply_defaults_to_services(struct ldirectord_parser *r)
 }
 
 /* Removes trailing carriage returns, and warns about them once per file. */
-static void strip_carriage_returns(struct ldirectord_parser *r, char *line)
+static void strip_carriage_returns(struct ldirectord_parser *parser, char *line)
 {
         size_t n = strlen(line), end = n;
 
         while (end > 0 && line[end - 1] == '\r')
                 end--;
         line[end] = '\0';
-        if (end < n && !r->seen_crlf)
-                ldirectord_warn(r, "the file has CRLF line endings; haven ignores the carriage returns, but "
-                                   "ldirectord reads them as part of some values");
-        r->seen_crlf |= end < n;
+        if (end < n && !parser->seen_crlf)
+                ldirectord_warn(parser,
+                                "the file has CRLF line endings; haven ignores the carriage returns, but "
+                                "ldirectord reads them as part of some values");
+        parser->seen_crlf |= end < n;
 }
 
 int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup,
                      struct ldirectord_file *ret_file, struct ldirectord_error *ret_error)
 {
-        struct ldirectord_parser r = {.file = ret_file, .lookup = lookup, .error = ret_error};
+        struct ldirectord_parser parser = {.file = ret_file, .lookup = lookup, .error = ret_error};
         int error = 0;
 
         static_assert(offsetof(struct ldirectord_common_settings, given) == 0, "bits enough");
@@ -349,19 +352,19 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
         for (int line = 1; *text && !error; line++) {
                 size_t n = strcspn(text, "\n");
                 char *copy = strndup(text, n);
-                r.line = line;
+                parser.line = line;
                 if (copy)
-                        strip_carriage_returns(&r, copy);
-                error = copy ? parse_line(&r, copy) : -ENOMEM;
+                        strip_carriage_returns(&parser, copy);
+                error = copy ? parse_line(&parser, copy) : -ENOMEM;
                 free(copy);
                 text += n + (text[n] == '\n');
         }
         if (!error)
-                error = close_service_section(&r);
+                error = close_service_section(&parser);
         if (!error)
-                error = apply_defaults_to_services(&r);
-        free(r.slot);
-        free(r.fallback);
+                error = apply_defaults_to_services(&parser);
+        free(parser.slot);
+        free(parser.fallback);
         return error;
 }
 

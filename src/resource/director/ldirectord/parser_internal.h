@@ -58,22 +58,22 @@ struct ldirectord_parser {
 };
 
 /* Records an error for the current line. Returns -EINVAL. */
-int ldirectord_set_error(struct ldirectord_parser *r, const char *format, ...)
+int ldirectord_set_error(struct ldirectord_parser *parser, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-void ldirectord_warn(const struct ldirectord_parser *r, const char *format, ...)
+void ldirectord_warn(const struct ldirectord_parser *parser, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Parses the `fallback` value of the current `virtual` section, once the section's protocol is known. Returns
- * 0, or -EINVAL with `r->error` set. */
-int ldirectord_resolve_fallback(struct ldirectord_parser *r);
-/* Parses the value of keyword `w` into the current `virtual` section, or into the global settings if no
- * section is open. Returns 0, -EINVAL with `r->error` set, or -ENOMEM. */
-int ldirectord_parse_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+ * 0, or -EINVAL with `parser->error` set. */
+int ldirectord_resolve_fallback(struct ldirectord_parser *parser);
+/* Parses the value of keyword `keyword` into the current `virtual` section, or into the global settings if no
+ * section is open. Returns 0, -EINVAL with `parser->error` set, or -ENOMEM. */
+int ldirectord_parse_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                            const char *value);
-int ldirectord_parse_service_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+int ldirectord_parse_service_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                                    const char *value);
 /* Checks that the keyword matches the section's IP version: `real6` and `fallback6` belong in a `virtual6`
- * section, `real` and `fallback` in a `virtual` section. Returns 0, or -EINVAL with `r->error` set. */
-int ldirectord_validate_family(struct ldirectord_parser *r, const struct ldirectord_keyword *w);
+ * section, `real` and `fallback` in a `virtual` section. Returns 0, or -EINVAL with `parser->error` set. */
+int ldirectord_validate_family(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword);
 /* If `value` starts with '"', finds the text between that quote and the last '"'. Returns false if the value
  * is not quoted. */
 bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n);
@@ -81,5 +81,5 @@ bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n)
 int ldirectord_set_string(char **field, const char *text, size_t n);
 /* Returns the context for parsing an address on the current line. `why` is a buffer of LDIRECTORD_ERROR_SIZE
  * bytes for the error message. */
-struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *r,
+struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *parser,
                                                                  char *why);

@@ -38,7 +38,7 @@ static bool token_equals(const char *word, size_t n, const char *name)
         return strlen(name) == n && strncmp(word, name, n) == 0;
 }
 
-static int parse_checktype(struct ldirectord_parser *r, const char *value)
+static int parse_checktype(struct ldirectord_parser *parser, const char *value)
 {
         static const char *const types[] = {
                 [LD_CHECK_NEGOTIATE] = "negotiate",
@@ -52,28 +52,28 @@ static int parse_checktype(struct ldirectord_parser *r, const char *value)
         const char *digits = strpbrk(value, "0123456789");
 
         if (digits) {
-                r->service->connects = (unsigned)strtoul(digits, NULL, 10);
-                r->service->checktype =
-                        r->service->connects ? LD_CHECK_CONNECT_AND_NEGOTIATE : LD_CHECK_NEGOTIATE;
+                parser->service->connects = (unsigned)strtoul(digits, NULL, 10);
+                parser->service->checktype =
+                        parser->service->connects ? LD_CHECK_CONNECT_AND_NEGOTIATE : LD_CHECK_NEGOTIATE;
                 return 0;
         }
         const char *word;
         size_t n = find_first_token(value, "-", &word);
         for (size_t i = 0; i < ARRAY_SIZE(types); i++)
                 if (token_equals(word, n, types[i])) {
-                        r->service->checktype = (enum ldirectord_checktype)i;
+                        parser->service->checktype = (enum ldirectord_checktype)i;
                         return 0;
                 }
         return ldirectord_set_error(
-                r,
+                parser,
                 "checktype must be connect, negotiate, ping, external, external-perl, on, off or a number");
 }
 
-static int parse_service_type(struct ldirectord_parser *r, const char *value)
+static int parse_service_type(struct ldirectord_parser *parser, const char *value)
 {
         const char *word;
         size_t n = find_first_token(value, "", &word);
-        struct ldirectord_service *s = r->service;
+        struct ldirectord_service *s = parser->service;
 
         for (size_t i = 0; i < ARRAY_SIZE(service_names); i++) {
                 if (!token_equals(word, n, service_names[i]))
@@ -85,76 +85,78 @@ static int parse_service_type(struct ldirectord_parser *r, const char *value)
                 return error || s->passwd ? error : ldirectord_set_string(&s->passwd, "ldirectord@", 11);
         }
         return ldirectord_set_error(
-                r, "unknown service type %s; use one that ldirectord supports, such as http, smtp or none",
+                parser,
+                "unknown service type %s; use one that ldirectord supports, such as http, smtp or none",
                 value);
 }
 
-static int parse_protocol(struct ldirectord_parser *r, const char *value)
+static int parse_protocol(struct ldirectord_parser *parser, const char *value)
 {
         const char *word;
         size_t n = find_first_token(value, "", &word);
         bool mark = token_equals(word, n, "fwm"), tcp = token_equals(word, n, "tcp");
 
-        if (mark != (r->service->mark != 0))
+        if (mark != (parser->service->mark != 0))
                 return ldirectord_set_error(
-                        r,
+                        parser,
                         mark ? "protocol cannot be fwm if the virtual service is not a fwmark (a number); use tcp or udp"
                              : "protocol must be fwm if the virtual service is a fwmark (a number)");
         if (!mark && !tcp && !token_equals(word, n, "udp"))
-                return ldirectord_set_error(r, "protocol must be tcp, udp or fwm");
+                return ldirectord_set_error(parser, "protocol must be tcp, udp or fwm");
         if (!mark)
-                r->service->protocol = tcp ? IPPROTO_TCP : IPPROTO_UDP;
+                parser->service->protocol = tcp ? IPPROTO_TCP : IPPROTO_UDP;
         return 0;
 }
 
-static int parse_netmask(struct ldirectord_parser *r, const char *value)
+static int parse_netmask(struct ldirectord_parser *parser, const char *value)
 {
         struct ip mask;
         char *rest;
 
-        if (r->service->family == AF_INET6) {
+        if (parser->service->family == AF_INET6) {
                 unsigned long given = strtoul(value, &rest, 10);
                 if (rest == value || *rest || given < 1 || given > 128)
                         return ldirectord_set_error(
-                                r, "netmask must be a prefix length from 1 to 128 in a virtual6 section");
-                r->service->mask_bits = (uint8_t)given;
+                                parser,
+                                "netmask must be a prefix length from 1 to 128 in a virtual6 section");
+                parser->service->mask_bits = (uint8_t)given;
                 return 0;
         }
         if (ip_parse(value, &mask) < 0 || mask.family != AF_INET)
-                return ldirectord_set_error(r, "netmask must be a dotted quad, such as 255.255.255.0");
-        r->service->mask_bits = ip_mask_bits(&mask);
+                return ldirectord_set_error(parser, "netmask must be a dotted quad, such as 255.255.255.0");
+        parser->service->mask_bits = ip_mask_bits(&mask);
         return 0;
 }
 
 /* Maximum number of servers per service. A larger address range is probably a typing error. */
 #define RANGE_EXPANDED_SERVERS_MAX 4096
 
-static int parse_real_server(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+static int parse_real_server(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                              const char *value)
 {
         char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
-        int error = ldirectord_validate_family(r, w);
+        struct ldirectord_address_context at = ldirectord_get_address_context(parser, why);
+        int error = ldirectord_validate_family(parser, keyword);
         struct ldirectord_server *s =
-                error ? NULL : ARRAY_APPEND(r->service->server, r->service->server_count);
+                error ? NULL : ARRAY_APPEND(parser->service->server, parser->service->server_count);
 
         if (!s)
                 return error ? error : -ENOMEM;
-        s->line = r->line;
+        s->line = parser->line;
         at.protocol = 0;
         error = ldirectord_parse_real_server(&at, value, s);
         if (error)
-                return error == -ENOMEM ? error : ldirectord_set_error(r, "%s", why);
+                return error == -ENOMEM ? error : ldirectord_set_error(parser, "%s", why);
         /* Expand the rest of the address range into separate servers. */
         while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
-                if (r->service->server_count >= RANGE_EXPANDED_SERVERS_MAX)
+                if (parser->service->server_count >= RANGE_EXPANDED_SERVERS_MAX)
                         return ldirectord_set_error(
-                                r, "too many real servers; the maximum is %d per virtual service",
+                                parser, "too many real servers; the maximum is %d per virtual service",
                                 RANGE_EXPANDED_SERVERS_MAX);
                 struct ldirectord_server next = *s;
                 for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
                         ;
-                s = ARRAY_APPEND(r->service->server, r->service->server_count);
+                s = ARRAY_APPEND(parser->service->server, parser->service->server_count);
                 if (!s)
                         return -ENOMEM;
                 *s = next;
@@ -164,70 +166,71 @@ static int parse_real_server(struct ldirectord_parser *r, const struct ldirector
         return 0;
 }
 
-static int parse_scheduler(struct ldirectord_parser *r, const char *value)
+static int parse_scheduler(struct ldirectord_parser *parser, const char *value)
 {
         size_t from = strcspn(value, "abcdefghijklmnopqrstuvwxyz");
         size_t n = strspn(value + from, "abcdefghijklmnopqrstuvwxyz");
 
         if (n == 0 || n >= SCHEDULER_SIZE)
-                return ldirectord_set_error(r, "invalid scheduler: %s", value);
-        snprintf(r->service->scheduler, SCHEDULER_SIZE, "%.*s", (int)n, value + from);
+                return ldirectord_set_error(parser, "invalid scheduler: %s", value);
+        snprintf(parser->service->scheduler, SCHEDULER_SIZE, "%.*s", (int)n, value + from);
         if (isalnum((unsigned char)value[0]) && (from || isalnum((unsigned char)value[n])))
                 ldirectord_warn(
-                        r, "scheduler: '%s' is read as %s; the other characters of the value are ignored",
-                        value, r->service->scheduler);
+                        parser,
+                        "scheduler: '%s' is read as %s; the other characters of the value are ignored", value,
+                        parser->service->scheduler);
         return 0;
 }
 
-static int parse_checkport(struct ldirectord_parser *r, const char *value)
+static int parse_checkport(struct ldirectord_parser *parser, const char *value)
 {
         const char *digits = strpbrk(value, "0123456789");
         unsigned long port = digits ? strtoul(digits, NULL, 10) : 0;
 
         if (port < 1 || port > UINT16_MAX)
-                return ldirectord_set_error(r, "checkport must be a port from 1 to 65535");
-        r->service->checkport = (uint16_t)port;
+                return ldirectord_set_error(parser, "checkport must be a port from 1 to 65535");
+        parser->service->checkport = (uint16_t)port;
         return 0;
 }
 
-static int parse_http_method(struct ldirectord_parser *r, const char *value)
+static int parse_http_method(struct ldirectord_parser *parser, const char *value)
 {
         const char *word;
         size_t n = find_first_token(value, "", &word);
 
-        r->service->head = n == 4 && strncasecmp(word, "HEAD", n) == 0;
-        return r->service->head || (n == 3 && strncasecmp(word, "GET", n) == 0)
+        parser->service->head = n == 4 && strncasecmp(word, "HEAD", n) == 0;
+        return parser->service->head || (n == 3 && strncasecmp(word, "GET", n) == 0)
                        ? 0
-                       : ldirectord_set_error(r, "httpmethod must be GET or HEAD");
+                       : ldirectord_set_error(parser, "httpmethod must be GET or HEAD");
 }
 
-int ldirectord_parse_service_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+int ldirectord_parse_service_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                                    const char *value)
 {
         const char *text;
         size_t n;
 
-        assert(r->service);
-        if (strncmp(w->name, "real", 4) == 0)
-                return parse_real_server(r, w, value);
-        if (strcmp(w->name, "checktype") == 0)
-                return parse_checktype(r, value);
-        if (strcmp(w->name, "service") == 0)
-                return parse_service_type(r, value);
-        if (strcmp(w->name, "checkport") == 0)
-                return parse_checkport(r, value);
-        if (strcmp(w->name, "httpmethod") == 0)
-                return parse_http_method(r, value);
-        if (strcmp(w->name, "scheduler") == 0)
-                return parse_scheduler(r, value);
-        if (strcmp(w->name, "netmask") == 0)
-                return parse_netmask(r, value);
-        if (strcmp(w->name, "protocol") == 0)
-                return parse_protocol(r, value);
-        assert(strcmp(w->name, "load") == 0);
+        assert(parser->service);
+        if (strncmp(keyword->name, "real", 4) == 0)
+                return parse_real_server(parser, keyword, value);
+        if (strcmp(keyword->name, "checktype") == 0)
+                return parse_checktype(parser, value);
+        if (strcmp(keyword->name, "service") == 0)
+                return parse_service_type(parser, value);
+        if (strcmp(keyword->name, "checkport") == 0)
+                return parse_checkport(parser, value);
+        if (strcmp(keyword->name, "httpmethod") == 0)
+                return parse_http_method(parser, value);
+        if (strcmp(keyword->name, "scheduler") == 0)
+                return parse_scheduler(parser, value);
+        if (strcmp(keyword->name, "netmask") == 0)
+                return parse_netmask(parser, value);
+        if (strcmp(keyword->name, "protocol") == 0)
+                return parse_protocol(parser, value);
+        assert(strcmp(keyword->name, "load") == 0);
         /* `load` is obsolete, but is still accepted. */
         return ldirectord_unquote(value, &text, &n) && n
                        ? 0
                        : ldirectord_set_error(
-                                 r, "the value of 'load' must be in double quotes and cannot be empty");
+                                 parser, "the value of 'load' must be in double quotes and cannot be empty");
 }

@@ -98,7 +98,7 @@ static uint8_t parse_tcp_state(const struct nlattr *protocol_info)
 
 /* Deletes a conntrack entry. The client is not notified; it finds out when the next packet in either
  * direction matches no connection. */
-static void delete_connection(struct conntrack_scan *w, sa_family_t family, const struct nlattr *original,
+static void delete_connection(struct conntrack_scan *scan, sa_family_t family, const struct nlattr *original,
                               const struct nlattr *zone)
 {
         char buffer[512];
@@ -114,12 +114,12 @@ static void delete_connection(struct conntrack_scan *w, sa_family_t family, cons
         if (zone)
                 mnl_attr_put(request, CTA_ZONE, mnl_attr_get_payload_len(zone), mnl_attr_get_payload(zone));
         /* Errors are ignored, because the connection might already have ended by itself. */
-        (void)mnl_socket_sendto(w->delete_socket, request, request->nlmsg_len);
+        (void)mnl_socket_sendto(scan->delete_socket, request, request->nlmsg_len);
 }
 
 static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
 {
-        struct conntrack_scan *w = user;
+        struct conntrack_scan *scan = user;
         const struct nfgenmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *a, *original = NULL, *zone = NULL;
         struct conntrack_tuple asked = {0}, answered = {0};
@@ -157,11 +157,11 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
                 nft_server_name(&key, &asked.from, asked.from_port, name);
         }
         struct nft_server_connections *c =
-                bsearch(name, w->list, w->count, sizeof(*w->list), compare_key_to_name);
+                bsearch(name, scan->list, scan->count, sizeof(*scan->list), compare_key_to_name);
         if (!c)
                 return MNL_CB_OK;
         if (c->flush)
-                delete_connection(w, (sa_family_t)head->nfgen_family, original, zone);
+                delete_connection(scan, (sa_family_t)head->nfgen_family, original, zone);
         else if (asked.protocol == IPPROTO_TCP ? state == TCP_CONNTRACK_ESTABLISHED
                                                : (status & IPS_SEEN_REPLY) != 0)
                 c->active++;
@@ -170,12 +170,12 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int dump_connections(struct conntrack_scan *w)
+static int dump_connections(struct conntrack_scan *scan)
 {
         static char buffer[1 << 16];
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
         struct nfgenmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
-        unsigned port = mnl_socket_get_portid(w->socket);
+        unsigned port = mnl_socket_get_portid(scan->socket);
         int r = MNL_CB_OK;
 
         request->nlmsg_type = NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET;
@@ -183,13 +183,13 @@ static int dump_connections(struct conntrack_scan *w)
         request->nlmsg_seq = 1;
         head->nfgen_family = AF_UNSPEC;
         head->version = NFNETLINK_V0;
-        if (mnl_socket_sendto(w->socket, request, request->nlmsg_len) == -1)
+        if (mnl_socket_sendto(scan->socket, request, request->nlmsg_len) == -1)
                 return -errno;
         while (r > MNL_CB_STOP) {
-                ssize_t n = mnl_socket_recvfrom(w->socket, buffer, sizeof(buffer));
+                ssize_t n = mnl_socket_recvfrom(scan->socket, buffer, sizeof(buffer));
                 if (n == -1)
                         return -errno;
-                r = mnl_cb_run(buffer, (size_t)n, 1, port, on_conntrack_entry, w);
+                r = mnl_cb_run(buffer, (size_t)n, 1, port, on_conntrack_entry, scan);
         }
         return r == MNL_CB_ERROR ? -errno : 0;
 }
@@ -207,15 +207,15 @@ static struct mnl_socket *open_netlink_socket(void)
 
 int nft_conntrack_scan(struct nft_server_connections *list, size_t count)
 {
-        struct conntrack_scan w = {.socket = open_netlink_socket(),
-                                   .delete_socket = open_netlink_socket(),
-                                   .list = list,
-                                   .count = count};
-        int error = w.socket && w.delete_socket ? dump_connections(&w) : -errno;
+        struct conntrack_scan scan = {.socket = open_netlink_socket(),
+                                      .delete_socket = open_netlink_socket(),
+                                      .list = list,
+                                      .count = count};
+        int error = scan.socket && scan.delete_socket ? dump_connections(&scan) : -errno;
 
-        if (w.socket)
-                mnl_socket_close(w.socket);
-        if (w.delete_socket)
-                mnl_socket_close(w.delete_socket);
+        if (scan.socket)
+                mnl_socket_close(scan.socket);
+        if (scan.delete_socket)
+                mnl_socket_close(scan.delete_socket);
         return error;
 }

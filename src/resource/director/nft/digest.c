@@ -76,9 +76,9 @@ static void index_attributes(const struct nlmsghdr *message, const struct nlattr
         }
 }
 
-static bool is_target_table(const struct digest_context *w, const struct nlattr *table)
+static bool is_target_table(const struct digest_context *context, const struct nlattr *table)
 {
-        return table && strcmp(mnl_attr_get_str(table), w->table) == 0;
+        return table && strcmp(mnl_attr_get_str(table), context->table) == 0;
 }
 
 static int on_chain_reply(const struct nlmsghdr *message, void *user)
@@ -86,16 +86,16 @@ static int on_chain_reply(const struct nlmsghdr *message, void *user)
         static const unsigned counts[] = {NFTA_CHAIN_NAME, NFTA_CHAIN_HOOK, NFTA_CHAIN_POLICY,
                                           NFTA_CHAIN_TYPE, NFTA_CHAIN_FLAGS};
         const struct nlattr *by[ATTRIBUTES_MAX];
-        struct digest_context *w = user;
+        struct digest_context *context = user;
         uint64_t digest = 1;
 
         index_attributes(message, by);
-        if (!is_target_table(w, by[NFTA_CHAIN_TABLE]))
+        if (!is_target_table(context, by[NFTA_CHAIN_TABLE]))
                 return MNL_CB_OK;
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
                 digest = hash_attribute(digest, by[counts[i]]);
-        w->sum += finalize_hash(digest);
-        w->found = true;
+        context->sum += finalize_hash(digest);
+        context->found = true;
         return MNL_CB_OK;
 }
 
@@ -103,16 +103,16 @@ static int on_chain_reply(const struct nlmsghdr *message, void *user)
 static int on_rule_reply(const struct nlmsghdr *message, void *user)
 {
         const struct nlattr *by[ATTRIBUTES_MAX];
-        struct digest_context *w = user;
+        struct digest_context *context = user;
 
         index_attributes(message, by);
-        if (!is_target_table(w, by[NFTA_RULE_TABLE]))
+        if (!is_target_table(context, by[NFTA_RULE_TABLE]))
                 return MNL_CB_OK;
         uint64_t chain = hash_attribute(2, by[NFTA_RULE_CHAIN]);
-        w->rule_position = chain == w->chain_hash ? w->rule_position + 1 : 0;
-        w->chain_hash = chain;
-        chain = hash_bytes(chain, &w->rule_position, sizeof(w->rule_position));
-        w->sum += finalize_hash(hash_attribute(chain, by[NFTA_RULE_EXPRESSIONS]));
+        context->rule_position = chain == context->chain_hash ? context->rule_position + 1 : 0;
+        context->chain_hash = chain;
+        chain = hash_bytes(chain, &context->rule_position, sizeof(context->rule_position));
+        context->sum += finalize_hash(hash_attribute(chain, by[NFTA_RULE_EXPRESSIONS]));
         return MNL_CB_OK;
 }
 
@@ -122,28 +122,28 @@ static int on_set_reply(const struct nlmsghdr *message, void *user)
                                           NFTA_SET_KEY_LEN, NFTA_SET_DATA_TYPE, NFTA_SET_DATA_LEN,
                                           NFTA_SET_TIMEOUT};
         const struct nlattr *by[ATTRIBUTES_MAX];
-        struct digest_context *w = user;
+        struct digest_context *context = user;
         uint64_t digest = 3;
 
         index_attributes(message, by);
-        if (!is_target_table(w, by[NFTA_SET_TABLE]) || !by[NFTA_SET_NAME])
+        if (!is_target_table(context, by[NFTA_SET_TABLE]) || !by[NFTA_SET_NAME])
                 return MNL_CB_OK;
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
                 digest = hash_attribute(digest, by[counts[i]]);
-        w->sum += finalize_hash(digest);
+        context->sum += finalize_hash(digest);
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)
                 return MNL_CB_OK; /* Skip the elements of a dynamic set, because traffic changes them. */
-        if (!ARRAY_RESERVE(w->set, w->set_capacity, w->set_count + 1))
+        if (!ARRAY_RESERVE(context->set, context->set_capacity, context->set_count + 1))
                 return MNL_CB_ERROR;
-        struct set_entry *s = &w->set[w->set_count++];
+        struct set_entry *s = &context->set[context->set_count++];
         strncpy(s->name, mnl_attr_get_str(by[NFTA_SET_NAME]), sizeof(s->name) - 1);
         s->name[sizeof(s->name) - 1] = '\0';
         return MNL_CB_OK;
 }
 
-static void hash_set_element(struct digest_context *w, const struct nlattr *element)
+static void hash_set_element(struct digest_context *context, const struct nlattr *element)
 {
-        uint64_t digest = w->set_name_hash;
+        uint64_t digest = context->set_name_hash;
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, element)
@@ -156,13 +156,13 @@ static void hash_set_element(struct digest_context *w, const struct nlattr *elem
                 default: break;
                 }
         }
-        w->sum += finalize_hash(digest);
+        context->sum += finalize_hash(digest);
 }
 
 static int on_elements_reply(const struct nlmsghdr *message, void *user)
 {
         const struct nlattr *list, *element;
-        struct digest_context *w = user;
+        struct digest_context *context = user;
 
         mnl_attr_for_each(list, message, sizeof(struct nfgenmsg))
         {
@@ -170,7 +170,7 @@ static int on_elements_reply(const struct nlmsghdr *message, void *user)
                         continue;
                 mnl_attr_for_each_nested(element, list)
                 {
-                        hash_set_element(w, element);
+                        hash_set_element(context, element);
                 }
         }
         return MNL_CB_OK;
@@ -190,30 +190,30 @@ static int on_generation_reply(const struct nlmsghdr *message, void *user)
 
 /* --- requests --- */
 
-static struct nlmsghdr *init_request(struct digest_context *w, void *buffer, int what, uint16_t flags)
+static struct nlmsghdr *init_request(struct digest_context *context, void *buffer, int what, uint16_t flags)
 {
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
         struct nfgenmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         request->nlmsg_type = (uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | what);
         request->nlmsg_flags = NLM_F_REQUEST | flags;
-        request->nlmsg_seq = ++w->sequence;
+        request->nlmsg_seq = ++context->sequence;
         head->nfgen_family = NFPROTO_INET;
         head->version = NFNETLINK_V0;
         return request;
 }
 
-static int send_request_and_read_replies(struct digest_context *w, const struct nlmsghdr *request,
+static int send_request_and_read_replies(struct digest_context *context, const struct nlmsghdr *request,
                                          mnl_cb_t on_message, void *user)
 {
         static char reply[REPLY_SIZE];
-        unsigned port = mnl_socket_get_portid(w->socket);
+        unsigned port = mnl_socket_get_portid(context->socket);
         int r = MNL_CB_OK;
 
-        if (mnl_socket_sendto(w->socket, request, request->nlmsg_len) == -1)
+        if (mnl_socket_sendto(context->socket, request, request->nlmsg_len) == -1)
                 return -errno;
         while (r > MNL_CB_STOP) {
-                ssize_t n = mnl_socket_recvfrom(w->socket, reply, sizeof(reply));
+                ssize_t n = mnl_socket_recvfrom(context->socket, reply, sizeof(reply));
                 if (n == -1)
                         return -errno;
                 r = mnl_cb_run(reply, (size_t)n, request->nlmsg_seq, port, on_message, user);
@@ -221,98 +221,100 @@ static int send_request_and_read_replies(struct digest_context *w, const struct 
         return r == MNL_CB_ERROR ? -errno : 0;
 }
 
-static int query_generation(struct digest_context *w, uint32_t *ret_generation)
+static int query_generation(struct digest_context *context, uint32_t *ret_generation)
 {
         char buffer[256];
 
-        return send_request_and_read_replies(w, init_request(w, buffer, NFT_MSG_GETGEN, NLM_F_ACK),
+        return send_request_and_read_replies(context,
+                                             init_request(context, buffer, NFT_MSG_GETGEN, NLM_F_ACK),
                                              on_generation_reply, ret_generation);
 }
 
-static int dump_objects(struct digest_context *w, int what, unsigned table_attribute, mnl_cb_t on_message)
+static int dump_objects(struct digest_context *context, int what, unsigned table_attribute,
+                        mnl_cb_t on_message)
 {
         char buffer[512];
-        struct nlmsghdr *request = init_request(w, buffer, what, NLM_F_DUMP);
+        struct nlmsghdr *request = init_request(context, buffer, what, NLM_F_DUMP);
 
-        mnl_attr_put_strz(request, (uint16_t)table_attribute, w->table);
-        return send_request_and_read_replies(w, request, on_message, w);
+        mnl_attr_put_strz(request, (uint16_t)table_attribute, context->table);
+        return send_request_and_read_replies(context, request, on_message, context);
 }
 
-static int dump_elements(struct digest_context *w, const char *set)
+static int dump_elements(struct digest_context *context, const char *set)
 {
         char buffer[1024];
-        struct nlmsghdr *request = init_request(w, buffer, NFT_MSG_GETSETELEM, NLM_F_DUMP);
+        struct nlmsghdr *request = init_request(context, buffer, NFT_MSG_GETSETELEM, NLM_F_DUMP);
 
-        mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_TABLE, w->table);
+        mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_TABLE, context->table);
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_SET, set);
-        w->set_name_hash = hash_bytes(4, set, strlen(set));
-        return send_request_and_read_replies(w, request, on_elements_reply, w);
+        context->set_name_hash = hash_bytes(4, set, strlen(set));
+        return send_request_and_read_replies(context, request, on_elements_reply, context);
 }
 
-static int hash_table_objects(struct digest_context *w)
+static int hash_table_objects(struct digest_context *context)
 {
         int error;
 
-        w->sum = w->chain_hash = w->rule_position = 0;
-        w->set_count = 0;
-        w->found = false;
-        error = dump_objects(w, NFT_MSG_GETCHAIN, NFTA_CHAIN_TABLE, on_chain_reply);
-        if (!error && !w->found)
+        context->sum = context->chain_hash = context->rule_position = 0;
+        context->set_count = 0;
+        context->found = false;
+        error = dump_objects(context, NFT_MSG_GETCHAIN, NFTA_CHAIN_TABLE, on_chain_reply);
+        if (!error && !context->found)
                 return -ENOENT;
         if (!error)
-                error = dump_objects(w, NFT_MSG_GETRULE, NFTA_RULE_TABLE, on_rule_reply);
+                error = dump_objects(context, NFT_MSG_GETRULE, NFTA_RULE_TABLE, on_rule_reply);
         if (!error)
-                error = dump_objects(w, NFT_MSG_GETSET, NFTA_SET_TABLE, on_set_reply);
-        for (size_t i = 0; i < w->set_count && !error; i++)
-                error = dump_elements(w, w->set[i].name);
+                error = dump_objects(context, NFT_MSG_GETSET, NFTA_SET_TABLE, on_set_reply);
+        for (size_t i = 0; i < context->set_count && !error; i++)
+                error = dump_elements(context, context->set[i].name);
         return error;
 }
 
 /* --- public functions --- */
 
-static int open_socket(struct digest_context *w)
+static int open_socket(struct digest_context *context)
 {
-        w->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-        if (!w->socket)
+        context->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+        if (!context->socket)
                 return -errno;
-        return mnl_socket_bind(w->socket, 0, MNL_SOCKET_AUTOPID) == -1 ? -errno : 0;
+        return mnl_socket_bind(context->socket, 0, MNL_SOCKET_AUTOPID) == -1 ? -errno : 0;
 }
 
-static void close_socket(struct digest_context *w)
+static void close_socket(struct digest_context *context)
 {
-        if (w->socket)
-                mnl_socket_close(w->socket);
-        w->socket = NULL;
+        if (context->socket)
+                mnl_socket_close(context->socket);
+        context->socket = NULL;
 }
 
 int nft_read_generation(uint32_t *ret_generation)
 {
-        struct digest_context w = {0};
-        int error = open_socket(&w);
+        struct digest_context context = {0};
+        int error = open_socket(&context);
 
         *ret_generation = 0;
         if (!error)
-                error = query_generation(&w, ret_generation);
-        close_socket(&w);
+                error = query_generation(&context, ret_generation);
+        close_socket(&context);
         return error;
 }
 
 /* Makes one attempt to read and hash the nftables table. Returns -EAGAIN if the ruleset changed during the
  * read. */
-static int try_compute_digest(struct digest_context *w, uint32_t *ret_generation)
+static int try_compute_digest(struct digest_context *context, uint32_t *ret_generation)
 {
         uint32_t after = 0;
-        int error = open_socket(w), read;
+        int error = open_socket(context), read;
 
         if (!error)
-                error = query_generation(w, ret_generation);
+                error = query_generation(context, ret_generation);
         if (error)
                 return error;
-        read = hash_table_objects(w);
-        close_socket(w); /* Discard the unread replies of an aborted dump. */
-        error = open_socket(w);
+        read = hash_table_objects(context);
+        close_socket(context); /* Discard the unread replies of an aborted dump. */
+        error = open_socket(context);
         if (!error)
-                error = query_generation(w, &after);
+                error = query_generation(context, &after);
         if (!error && after != *ret_generation)
                 error = -EAGAIN;
         return error ? error : read;
@@ -320,14 +322,14 @@ static int try_compute_digest(struct digest_context *w, uint32_t *ret_generation
 
 int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation)
 {
-        struct digest_context w = {.table = table};
+        struct digest_context context = {.table = table};
         int error = -EAGAIN;
 
         for (int i = 0; i < DIGEST_ATTEMPTS_MAX && error == -EAGAIN; i++) {
-                error = try_compute_digest(&w, ret_generation);
-                close_socket(&w);
+                error = try_compute_digest(&context, ret_generation);
+                close_socket(&context);
         }
-        *ret_digest = w.sum;
-        free(w.set);
+        *ret_digest = context.sum;
+        free(context.set);
         return error;
 }

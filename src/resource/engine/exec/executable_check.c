@@ -19,54 +19,54 @@ struct executable_check {
 
 static void check_execute_access(void *user)
 {
-        struct executable_check *f = user;
+        struct executable_check *check = user;
 
-        f->error = access(f->path, X_OK) == -1 ? -errno : 0;
+        check->error = access(check->path, X_OK) == -1 ? -errno : 0;
 }
 
 static void free_check(void *user)
 {
-        struct executable_check *f = user;
+        struct executable_check *check = user;
 
-        free(f->path);
-        free(f);
+        free(check->path);
+        free(check);
 }
 
 static void on_worker_done(void *user)
 {
-        const struct executable_check f = *(struct executable_check *)user;
+        const struct executable_check check = *(struct executable_check *)user;
 
         executable_check_cancel(user);
-        f.on_done(f.user, f.error);
+        check.on_done(check.user, check.error);
 }
 
 int executable_check_start(uv_loop_t *loop, const char *path, executable_check_fn *done, void *user,
                            struct executable_check **ret_find)
 {
-        struct executable_check *f = calloc(1, sizeof(*f));
+        struct executable_check *check = calloc(1, sizeof(*check));
         int error = -ENOMEM;
 
-        if (!f)
+        if (!check)
                 return error;
-        *f = (struct executable_check){.on_done = done, .user = user, .path = strdup(path)};
-        if (f->path)
+        *check = (struct executable_check){.on_done = done, .user = user, .path = strdup(path)};
+        if (check->path)
                 error = worker_new(&(struct worker_setup){.loop = loop,
                                                           .policy = SCHED_OTHER,
                                                           .work = check_execute_access,
                                                           .on_done = on_worker_done,
-                                                          .user = f},
-                                   &f->worker);
+                                                          .user = check},
+                                   &check->worker);
         if (error) {
-                free_check(f);
+                free_check(check);
                 return error;
         }
-        worker_request_run(f->worker);
-        *ret_find = f;
+        worker_request_run(check->worker);
+        *ret_find = check;
         return 0;
 }
 
-void executable_check_cancel(struct executable_check *f)
+void executable_check_cancel(struct executable_check *check)
 {
-        if (f)
-                worker_abandon(f->worker, free_check);
+        if (check)
+                worker_abandon(check->worker, free_check);
 }

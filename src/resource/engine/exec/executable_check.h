@@ -20,4 +20,4 @@ int executable_check_start(uv_loop_t *loop, const char *path, executable_check_f
                            struct executable_check **ret_find);
 /* Cancels the check without waiting. Must not be called during or after `on_done`, because a finished check
  * frees itself. */
-void executable_check_cancel(struct executable_check *f);
+void executable_check_cancel(struct executable_check *check);

@@ -111,7 +111,7 @@ static void describe_sessions(const struct bgp_announcement *b, char *text, size
 
 const char *bgp_announcement_status_text(struct bgp_announcement *b)
 {
-        const struct bgp_monitored_address *c = &b->client;
+        const struct bgp_monitored_address *client = &b->client;
         char sessions[PROBLEM_TEXT_SIZE], state[96];
 
         describe_sessions(b, sessions, sizeof(sessions));
@@ -119,16 +119,17 @@ const char *bgp_announcement_status_text(struct bgp_announcement *b)
                 text_format(state, sizeof(state), "%s the health checks of the group pass",
                             is_exported(b) ? "announced, although that must wait until"
                                            : "not announced until");
-        else if (c->route == BGP_ROUTE_NO_MED)
+        else if (client->route == BGP_ROUTE_NO_MED)
                 text_format(state, sizeof(state), "announced by %s without the MED %u", daemon_name(b),
-                            c->med);
+                            client->med);
         else if (is_exported(b))
-                text_format(state, sizeof(state), "announced by %s with MED %u%s", daemon_name(b), c->med,
-                            c->route == BGP_ROUTE_PARTLY_EXPORTED ? ", but not in all sessions" : "");
-        else if (c->med &&
-                 (!get_sessions(b) || (has_established_session(b) && c->route == BGP_ROUTE_UNKNOWN)))
+                text_format(state, sizeof(state), "announced by %s with MED %u%s", daemon_name(b),
+                            client->med,
+                            client->route == BGP_ROUTE_PARTLY_EXPORTED ? ", but not in all sessions" : "");
+        else if (client->med &&
+                 (!get_sessions(b) || (has_established_session(b) && client->route == BGP_ROUTE_UNKNOWN)))
                 text_copy(state, sizeof(state), "announcement not confirmed");
-        else if (c->med && has_established_session(b))
+        else if (client->med && has_established_session(b))
                 text_format(state, sizeof(state), "not announced: %s does not export the route",
                             daemon_name(b));
         else

@@ -51,8 +51,8 @@ static size_t count_expected_routes(const struct bgp_daemon *d)
 {
         size_t count = 0;
 
-        for (const struct bgp_monitored_address *c = d->clients; c; c = c->next)
-                count += c->med != 0;
+        for (const struct bgp_monitored_address *client = d->clients; client; client = client->next)
+                count += client->med != 0;
         return count;
 }
 
@@ -63,12 +63,12 @@ static void distribute_report_to_addresses(struct bgp_daemon *d, const struct bg
 
         d->report = *report;
         d->has_report = true;
-        for (struct bgp_monitored_address *c = d->clients; c; c = c->next) {
+        for (struct bgp_monitored_address *client = d->clients; client; client = client->next) {
                 enum bgp_route_status route =
-                        c->med && *next ? (enum bgp_route_status) * next++ : BGP_ROUTE_UNKNOWN;
-                if (changed || route != c->route)
-                        loop_timer_set_soon(c->change_timer);
-                c->route = route;
+                        client->med && *next ? (enum bgp_route_status) * next++ : BGP_ROUTE_UNKNOWN;
+                if (changed || route != client->route)
+                        loop_timer_set_soon(client->change_timer);
+                client->route = route;
         }
         loop_timer_set(d->timer, report->status == BGP_STATUS_ERROR ? ERROR_RETRY_DELAY : QUERY_DELAY);
 }
@@ -112,9 +112,9 @@ static void on_helper_done(void *user, const struct action_result *result)
  * first report, and while the export status of an address is unknown. */
 static bool needs_immediate_report(const struct bgp_daemon *d)
 {
-        for (const struct bgp_monitored_address *c = d->clients; d->report.status == BGP_STATUS_OK && c;
-             c = c->next)
-                if (c->med && c->route == BGP_ROUTE_UNKNOWN)
+        for (const struct bgp_monitored_address *client = d->clients;
+             d->report.status == BGP_STATUS_OK && client; client = client->next)
+                if (client->med && client->route == BGP_ROUTE_UNKNOWN)
                         return true;
         return !d->has_report;
 }
@@ -140,9 +140,10 @@ static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ROUTE_
         argv[n++] = (char *)config_bgp_socket(&d->config);
         argv[n++] = d->config.sessions;
         argv[n++] = hash;
-        for (const struct bgp_monitored_address *c = d->clients; c; c = c->next)
-                if (c->med) {
-                        text_format(*routes, ROUTE_ARG_SIZE, "%s=%u", ip_format(&c->ip, ip), c->med);
+        for (const struct bgp_monitored_address *client = d->clients; client; client = client->next)
+                if (client->med) {
+                        text_format(*routes, ROUTE_ARG_SIZE, "%s=%u", ip_format(&client->ip, ip),
+                                    client->med);
                         argv[n++] = *routes++;
                 }
         return action_run(d->context->setup.loop, &want, on_helper_done, d, &d->action);
@@ -202,53 +203,53 @@ static struct bgp_daemon *find_or_add_daemon(struct resource_context *world, con
 }
 
 int bgp_daemon_attach(struct resource_context *world, const struct config_bgp *config,
-                      struct bgp_monitored_address *c)
+                      struct bgp_monitored_address *client)
 {
         struct bgp_daemon *d = find_or_add_daemon(world, config);
 
         if (!d)
                 return -ENOMEM;
-        if (d == c->daemon)
+        if (d == client->daemon)
                 return 0;
-        bgp_daemon_detach(c);
-        c->daemon = d;
-        c->next = d->clients;
-        c->route = BGP_ROUTE_UNKNOWN;
-        d->clients = c;
-        if (c->med)
+        bgp_daemon_detach(client);
+        client->daemon = d;
+        client->next = d->clients;
+        client->route = BGP_ROUTE_UNKNOWN;
+        d->clients = client;
+        if (client->med)
                 restart_helper(d);
-        loop_timer_set_soon(c->change_timer);
+        loop_timer_set_soon(client->change_timer);
         return 0;
 }
 
-void bgp_daemon_detach(struct bgp_monitored_address *c)
+void bgp_daemon_detach(struct bgp_monitored_address *client)
 {
-        struct bgp_daemon *d = c->daemon;
+        struct bgp_daemon *d = client->daemon;
 
         if (!d)
                 return;
         struct bgp_monitored_address **link = &d->clients;
-        while (*link != c)
+        while (*link != client)
                 link = &(*link)->next;
-        *link = c->next;
-        c->daemon = NULL;
-        if (c->med || !d->clients)
+        *link = client->next;
+        client->daemon = NULL;
+        if (client->med || !d->clients)
                 restart_helper(d);
 }
 
-void bgp_daemon_expect_med(struct bgp_monitored_address *c, uint32_t med)
+void bgp_daemon_expect_med(struct bgp_monitored_address *client, uint32_t med)
 {
-        if (c->med == med)
+        if (client->med == med)
                 return;
-        c->med = med;
-        c->route = BGP_ROUTE_UNKNOWN;
-        restart_helper(c->daemon);
-        loop_timer_set_soon(c->change_timer);
+        client->med = med;
+        client->route = BGP_ROUTE_UNKNOWN;
+        restart_helper(client->daemon);
+        loop_timer_set_soon(client->change_timer);
 }
 
-const struct bgp_report *bgp_daemon_get_report(const struct bgp_monitored_address *c)
+const struct bgp_report *bgp_daemon_get_report(const struct bgp_monitored_address *client)
 {
-        return c->daemon->has_report ? &c->daemon->report : NULL;
+        return client->daemon->has_report ? &client->daemon->report : NULL;
 }
 
 void bgp_daemons_free(struct resource_context *world)

@@ -17,16 +17,16 @@ struct bgp_monitored_address {
         struct bgp_monitored_address *next;
 };
 
-/* Starts monitoring the address `c` through the routing daemon with these settings, instead of any previous
- * daemon. Returns 0, or -ENOMEM, in which case `c` is unchanged. */
+/* Starts monitoring the address `client` through the routing daemon with these settings, instead of any previous
+ * daemon. Returns 0, or -ENOMEM, in which case `client` is unchanged. */
 int bgp_daemon_attach(struct resource_context *world, const struct config_bgp *config,
-                      struct bgp_monitored_address *c);
-void bgp_daemon_detach(struct bgp_monitored_address *c);
+                      struct bgp_monitored_address *client);
+void bgp_daemon_detach(struct bgp_monitored_address *client);
 /* Sets the MED with which the address should be announced (0 for no announcement), and queries the routing
  * daemon again. */
-void bgp_daemon_expect_med(struct bgp_monitored_address *c, uint32_t med);
-/* Returns the latest state that haven-bgp has reported for the routing daemon of `c`, or NULL if there is no
+void bgp_daemon_expect_med(struct bgp_monitored_address *client, uint32_t med);
+/* Returns the latest state that haven-bgp has reported for the routing daemon of `client`, or NULL if there is no
  * report yet. */
-const struct bgp_report *bgp_daemon_get_report(const struct bgp_monitored_address *c);
+const struct bgp_report *bgp_daemon_get_report(const struct bgp_monitored_address *client);
 /* Frees all daemon objects. All clients must have been detached. */
 void bgp_daemons_free(struct resource_context *world);

@@ -51,215 +51,219 @@ struct data_helper {
 static void start_helper(void *user);
 
 /* Asks haven-data to exit by closing its socket. */
-static void request_helper_exit(struct data_helper *p)
+static void request_helper_exit(struct data_helper *helper)
 {
-        supervised_disconnect(&p->helper);
-        p->report = (struct data_operation_report){0};
-        p->exiting = true;
-        loop_timer_set(p->timer, EXIT_TIMEOUT);
+        supervised_disconnect(&helper->helper);
+        helper->report = (struct data_operation_report){0};
+        helper->exiting = true;
+        loop_timer_set(helper->timer, EXIT_TIMEOUT);
 }
 
-static void remove_from_stopping_list(struct data_helper *p)
+static void remove_from_stopping_list(struct data_helper *helper)
 {
-        struct data_helper **at = &p->context->stopping_databases;
+        struct data_helper **at = &helper->context->stopping_databases;
 
-        while (*at && *at != p)
+        while (*at && *at != helper)
                 at = &(*at)->next_stopping;
         if (*at)
-                *at = p->next_stopping;
+                *at = helper->next_stopping;
 }
 
-static void finish_shutdown(struct data_helper *p)
+static void finish_shutdown(struct data_helper *helper)
 {
-        struct resource_context *world = p->context;
+        struct resource_context *world = helper->context;
 
-        remove_from_stopping_list(p);
-        resource_cgroup_remove(p->cgroup);
-        data_helper_free(p);
+        remove_from_stopping_list(helper);
+        resource_cgroup_remove(helper->cgroup);
+        data_helper_free(helper);
         if (!world->stopping_databases && !world->final_stops && world->on_shutdown_done)
                 world->on_shutdown_done(world->shutdown_user);
 }
 
 /* --- Messages --- */
 
-static void send_text(struct data_helper *p, const char *text, size_t n)
+static void send_text(struct data_helper *helper, const char *text, size_t n)
 {
-        p->unsent = n == 0 || supervised_send(&p->helper, text, n) != 0;
-        supervised_poll_writable(&p->helper, p->unsent && n > 0);
+        helper->unsent = n == 0 || supervised_send(&helper->helper, text, n) != 0;
+        supervised_poll_writable(&helper->helper, helper->unsent && n > 0);
 }
 
-static struct data_desired_state build_shutdown_command(const struct data_helper *p)
+static struct data_desired_state build_shutdown_command(const struct data_helper *helper)
 {
-        struct data_desired_state want = p->desired;
+        struct data_desired_state want = helper->desired;
 
         want.goal = DATA_GOAL_DOWN;
         want.order++;
         return want;
 }
 
-static void send_desired_state(struct data_helper *p)
+static void send_desired_state(struct data_helper *helper)
 {
         static char text[DATA_MESSAGE_SIZE_MAX];
-        struct data_desired_state want = p->stopping_server ? build_shutdown_command(p) : p->desired;
+        struct data_desired_state want =
+                helper->stopping_server ? build_shutdown_command(helper) : helper->desired;
 
-        if (p->helper.socket != -1 && (p->has_desired || p->stopping_server))
-                send_text(p, text, data_desired_state_encode(&p->settings, &want, text, sizeof(text)));
+        if (helper->helper.socket != -1 && (helper->has_desired || helper->stopping_server))
+                send_text(helper, text,
+                          data_desired_state_encode(&helper->settings, &want, text, sizeof(text)));
 }
 
-static void handle_message(struct data_helper *p, const char *text, size_t n)
+static void handle_message(struct data_helper *helper, const char *text, size_t n)
 {
         static struct data_decoded_message read;
 
-        if (data_report_decode(text, n, &p->report))
+        if (data_report_decode(text, n, &helper->report))
                 return;
-        enum data_message_type message = data_message_decode(&p->settings, text, n, &read);
+        enum data_message_type message = data_message_decode(&helper->settings, text, n, &read);
         if (message == DATA_MESSAGE_INVALID)
                 log_warning(
                         "%s %s: ignoring an invalid internal message from the helper process haven-data: %s",
-                        p->engine, p->settings.resource, read.error);
-        if (p->stopping_server) {
+                        helper->engine, helper->settings.resource, read.error);
+        if (helper->stopping_server) {
                 if (message == DATA_MESSAGE_OBSERVED_STATE && read.observed.role == DATA_ROLE_DOWN &&
-                    read.observed.order == build_shutdown_command(p).order)
-                        request_helper_exit(p);
+                    read.observed.order == build_shutdown_command(helper).order)
+                        request_helper_exit(helper);
                 return;
         }
         if (message == DATA_MESSAGE_OBSERVED_STATE) {
-                p->settings_unproven &= p->exiting || (read.observed.role != DATA_ROLE_PRIMARY &&
-                                                       read.observed.role != DATA_ROLE_REPLICA);
-                p->events->on_status(p->user, &read.observed);
+                helper->settings_unproven &= helper->exiting || (read.observed.role != DATA_ROLE_PRIMARY &&
+                                                                 read.observed.role != DATA_ROLE_REPLICA);
+                helper->events->on_status(helper->user, &read.observed);
         }
         if (message == DATA_MESSAGE_EVENT)
-                p->events->on_event(p->user, read.event);
+                helper->events->on_event(helper->user, read.event);
 }
 
 static void read_messages(void *user)
 {
         static char text[DATA_MESSAGE_SIZE_MAX];
-        struct data_helper *p = user;
+        struct data_helper *helper = user;
         size_t n;
 
-        for (int i = 0;
-             i < MESSAGES_PER_ITERATION && (n = supervised_receive(&p->helper, text, sizeof(text), 0)) > 0;
+        for (int i = 0; i < MESSAGES_PER_ITERATION &&
+                        (n = supervised_receive(&helper->helper, text, sizeof(text), 0)) > 0;
              i++)
-                handle_message(p, text, n);
+                handle_message(helper, text, n);
 }
 
 static void on_socket_event(void *user, int events)
 {
-        struct data_helper *p = user;
+        struct data_helper *helper = user;
 
-        if (events & UV_WRITABLE && p->unsent)
-                send_desired_state(p);
-        read_messages(p);
-        if (p->helper.socket == -1) /* haven-data is about to exit. */
-                p->report = (struct data_operation_report){0};
+        if (events & UV_WRITABLE && helper->unsent)
+                send_desired_state(helper);
+        read_messages(helper);
+        if (helper->helper.socket == -1) /* haven-data is about to exit. */
+                helper->report = (struct data_operation_report){0};
 }
 
 /* --- Starting and restarting --- */
 
-static void kill_server_and_helper(struct data_helper *p)
+static void kill_server_and_helper(struct data_helper *helper)
 {
-        resource_cgroup_kill(p->cgroup);
-        data_helper_kill(p);
+        resource_cgroup_kill(helper->cgroup);
+        data_helper_kill(helper);
 }
 
 static void on_helper_exit(void *user, int status)
 {
-        struct data_helper *p = user;
+        struct data_helper *helper = user;
         char how[CHILD_STATUS_TEXT_SIZE], text[CHILD_STATUS_TEXT_SIZE + 32];
 
-        p->report = (struct data_operation_report){0};
-        loop_timer_cancel(p->timer);
-        if (p->final_shutdown) {
-                if (!p->exiting)
-                        kill_server_and_helper(p);
-                finish_shutdown(p);
+        helper->report = (struct data_operation_report){0};
+        loop_timer_cancel(helper->timer);
+        if (helper->final_shutdown) {
+                if (!helper->exiting)
+                        kill_server_and_helper(helper);
+                finish_shutdown(helper);
                 return;
         }
-        if (p->exiting) {
-                p->exiting = p->stopping_server = false;
-                p->settings = p->pending_settings;
-                start_helper(p);
+        if (helper->exiting) {
+                helper->exiting = helper->stopping_server = false;
+                helper->settings = helper->pending_settings;
+                start_helper(helper);
                 return;
         }
-        supervised_restart_later(&p->helper);
+        supervised_restart_later(&helper->helper);
         text_format(text, sizeof(text), "haven-data %s",
                     status == CHILD_STATUS_UNKNOWN ? "ended" : child_status_phrase(status, how));
-        if (!p->stopping_server)
-                p->events->on_failure(p->user, text);
+        if (!helper->stopping_server)
+                helper->events->on_failure(helper->user, text);
 }
 
 /* Creates the database server's cgroup. It lies outside the cgroup tree of the other resources, whose
  * processes are killed when the cluster lease expires. The server must keep running in that case. */
-static void make_cgroup(struct data_helper *p)
+static void make_cgroup(struct data_helper *helper)
 {
         char root[CGROUP_PATH_SIZE];
 
-        if (!p->cgroup[0])
+        if (!helper->cgroup[0])
                 return;
-        text_copy(root, sizeof(root), p->cgroup);
+        text_copy(root, sizeof(root), helper->cgroup);
         for (int i = 0; i < 2; i++)
                 *strrchr(root, '/') = '\0';
         mkdir(root, 0755);
-        int error = resource_cgroup_create(p->cgroup);
+        int error = resource_cgroup_create(helper->cgroup);
         if (error) {
                 log_warning("%s %s: cannot create cgroup %s: %s; haven starts the server without a cgroup",
-                            p->engine, p->settings.resource, p->cgroup, strerror(-error));
-                p->cgroup[0] = '\0';
+                            helper->engine, helper->settings.resource, helper->cgroup, strerror(-error));
+                helper->cgroup[0] = '\0';
         }
 }
 
-static int spawn_and_connect_helper(struct data_helper *p)
+static int spawn_and_connect_helper(struct data_helper *helper)
 {
         static char release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
-        char *argv[] = {(char *)p->context->setup.data_helper_path, (char *)p->engine, NULL};
+        char *argv[] = {(char *)helper->context->setup.data_helper_path, (char *)helper->engine, NULL};
         char *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", release, NULL};
         const struct child_setup program = {.argv = argv,
                                             .environment = env,
                                             .stdin_fd = -1,
-                                            .containment = &(struct child_containment){.cgroup = p->cgroup}};
+                                            .containment =
+                                                    &(struct child_containment){.cgroup = helper->cgroup}};
 
-        make_cgroup(p);
-        return supervised_start(&p->helper, &program);
+        make_cgroup(helper);
+        return supervised_start(&helper->helper, &program);
 }
 
 static void start_helper(void *user)
 {
         static char text[DATA_MESSAGE_SIZE_MAX];
-        struct data_helper *p = user;
-        int error = spawn_and_connect_helper(p);
+        struct data_helper *helper = user;
+        int error = spawn_and_connect_helper(helper);
 
         if (error) {
                 log_error("%s %s: cannot start the helper process that manages it (haven-data): %s",
-                          p->engine, p->settings.resource, strerror(-error));
-                supervised_restart_later(&p->helper);
+                          helper->engine, helper->settings.resource, strerror(-error));
+                supervised_restart_later(&helper->helper);
                 return;
         }
-        send_text(p, text, data_settings_encode(&p->settings, text, sizeof(text)));
+        send_text(helper, text, data_settings_encode(&helper->settings, text, sizeof(text)));
         explicit_bzero(text, sizeof(text)); /* The settings contain the replication secret. */
-        send_desired_state(p);
+        send_desired_state(helper);
 }
 
 static void on_timer(void *user)
 {
-        struct data_helper *p = user;
+        struct data_helper *helper = user;
 
-        if (!p->helper.running && !p->final_shutdown) {
-                start_helper(p);
+        if (!helper->helper.running && !helper->final_shutdown) {
+                start_helper(helper);
                 return;
         }
-        if (p->exiting && p->helper.running) { /* haven-data hangs; kill it, but leave the server running. */
-                data_helper_kill(p);
+        if (helper->exiting &&
+            helper->helper.running) { /* haven-data hangs; kill it, but leave the server running. */
+                data_helper_kill(helper);
                 return;
         }
-        if (p->helper.running)
+        if (helper->helper.running)
                 log_warning(
                         "%s %s: the server did not stop within the time set by 'stop-timeout'; killing the server",
-                        p->engine, p->settings.resource);
-        kill_server_and_helper(p);
-        p->exiting = true;
-        if (!p->helper.running)
-                finish_shutdown(p);
+                        helper->engine, helper->settings.resource);
+        kill_server_and_helper(helper);
+        helper->exiting = true;
+        if (!helper->helper.running)
+                finish_shutdown(helper);
 }
 
 struct data_helper *data_helper_new(struct resource_context *world, const char *engine, const char *cgroup,
@@ -305,84 +309,84 @@ static bool is_same_settings(const struct data_settings *a, const struct data_se
         return same;
 }
 
-void data_helper_reconfigure(struct data_helper *p, const struct data_settings *settings)
+void data_helper_reconfigure(struct data_helper *helper, const struct data_settings *settings)
 {
         /* If the data directory of a database changes, the server must be stopped first. DRBD (which has a
          * `disk`) is excluded, because other resources might be using the device. The new haven-data applies
          * such a change to DRBD itself. */
-        bool moved = settings->disk[0] == '\0' && strcmp(p->settings.data, settings->data) != 0;
+        bool moved = settings->disk[0] == '\0' && strcmp(helper->settings.data, settings->data) != 0;
 
-        if (is_same_settings(&p->pending_settings, settings))
+        if (is_same_settings(&helper->pending_settings, settings))
                 return;
-        p->pending_settings = *settings;
-        p->settings_unproven = true;
-        if (!p->helper.running) {
-                p->settings = *settings;
-        } else if (!p->exiting && moved) {
-                p->stopping_server = true;
-                loop_timer_set(p->timer, span_s(settings->stop_timeout));
-                send_desired_state(p);
-        } else if (!p->exiting) {
-                request_helper_exit(p);
+        helper->pending_settings = *settings;
+        helper->settings_unproven = true;
+        if (!helper->helper.running) {
+                helper->settings = *settings;
+        } else if (!helper->exiting && moved) {
+                helper->stopping_server = true;
+                loop_timer_set(helper->timer, span_s(settings->stop_timeout));
+                send_desired_state(helper);
+        } else if (!helper->exiting) {
+                request_helper_exit(helper);
         }
 }
 
-void data_helper_set_desired_state(struct data_helper *p, const struct data_desired_state *want)
+void data_helper_set_desired_state(struct data_helper *helper, const struct data_desired_state *want)
 {
-        p->desired = *want;
-        p->has_desired = true;
-        send_desired_state(p);
+        helper->desired = *want;
+        helper->has_desired = true;
+        send_desired_state(helper);
 }
 
-bool data_helper_has_unproven_settings(const struct data_helper *p)
+bool data_helper_has_unproven_settings(const struct data_helper *helper)
 {
-        return p->settings_unproven;
+        return helper->settings_unproven;
 }
 
-bool data_helper_is_running(const struct data_helper *p)
+bool data_helper_is_running(const struct data_helper *helper)
 {
-        return p->helper.running;
+        return helper->helper.running;
 }
 
-void data_helper_kill(struct data_helper *p)
+void data_helper_kill(struct data_helper *helper)
 {
-        supervised_kill(&p->helper);
+        supervised_kill(&helper->helper);
 }
 
-bool data_helper_send_request(struct data_helper *p, const struct data_operation_request *call)
+bool data_helper_send_request(struct data_helper *helper, const struct data_operation_request *call)
 {
         char text[256];
         size_t n = data_request_encode(call, text, sizeof(text));
 
-        return n > 0 && !p->stopping_server && supervised_send(&p->helper, text, n) == 0;
+        return n > 0 && !helper->stopping_server && supervised_send(&helper->helper, text, n) == 0;
 }
 
-const struct data_operation_report *data_helper_last_report(const struct data_helper *p)
+const struct data_operation_report *data_helper_last_report(const struct data_helper *helper)
 {
-        return &p->report;
+        return &helper->report;
 }
 
-struct data_helper *data_helper_next_stopping(const struct data_helper *p)
+struct data_helper *data_helper_next_stopping(const struct data_helper *helper)
 {
-        return p->next_stopping;
+        return helper->next_stopping;
 }
 
-void data_helper_free(struct data_helper *p)
+void data_helper_free(struct data_helper *helper)
 {
-        if (!p)
+        if (!helper)
                 return;
-        supervised_destroy(&p->helper);
-        loop_timer_free(p->timer);
-        explicit_bzero(p, sizeof(*p));
-        free(p);
+        supervised_destroy(&helper->helper);
+        loop_timer_free(helper->timer);
+        explicit_bzero(helper, sizeof(*helper));
+        free(helper);
 }
 
-void data_helper_shut_down(struct data_helper *p, span limit)
+void data_helper_shut_down(struct data_helper *helper, span limit)
 {
-        p->next_stopping = p->context->stopping_databases;
-        p->context->stopping_databases = p;
-        p->final_shutdown = p->stopping_server = true;
-        supervised_cancel_restart(&p->helper);
-        loop_timer_set(p->timer, p->helper.running ? limit : SPAN_ZERO);
-        send_desired_state(p);
+        helper->next_stopping = helper->context->stopping_databases;
+        helper->context->stopping_databases = helper;
+        helper->final_shutdown = helper->stopping_server = true;
+        supervised_cancel_restart(&helper->helper);
+        loop_timer_set(helper->timer, helper->helper.running ? limit : SPAN_ZERO);
+        send_desired_state(helper);
 }

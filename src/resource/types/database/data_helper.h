@@ -24,23 +24,23 @@ struct data_helper *data_helper_new(struct resource_context *world, const char *
                                     const struct data_helper_callbacks *events, void *user);
 /* Applies changed settings by starting a new haven-data, which takes over the server. If the data directory
  * has changed, the server is stopped first. */
-void data_helper_reconfigure(struct data_helper *p, const struct data_settings *settings);
+void data_helper_reconfigure(struct data_helper *helper, const struct data_settings *settings);
 /* Returns true from a change of the settings until the new haven-data reports a running server. */
-bool data_helper_has_unproven_settings(const struct data_helper *p);
+bool data_helper_has_unproven_settings(const struct data_helper *helper);
 /* Sends haven-data the complete desired state of the database server, which replaces the previous one. */
-void data_helper_set_desired_state(struct data_helper *p, const struct data_desired_state *want);
-bool data_helper_is_running(const struct data_helper *p);
+void data_helper_set_desired_state(struct data_helper *helper, const struct data_desired_state *want);
+bool data_helper_is_running(const struct data_helper *helper);
 /* Kills haven-data, which is then restarted. The server keeps running. */
-void data_helper_kill(struct data_helper *p);
+void data_helper_kill(struct data_helper *helper);
 /* Forwards a request of `haven database`. Returns false if haven-data cannot receive it now. */
-bool data_helper_send_request(struct data_helper *p, const struct data_operation_request *call);
+bool data_helper_send_request(struct data_helper *helper, const struct data_operation_request *call);
 /* Returns the latest `struct data_operation_report` that the running haven-data has sent, or all zeros if it
  * has sent none. */
-const struct data_operation_report *data_helper_last_report(const struct data_helper *p);
+const struct data_operation_report *data_helper_last_report(const struct data_helper *helper);
 /* Returns the next entry in the list context->stopping_databases. */
-struct data_helper *data_helper_next_stopping(const struct data_helper *p);
-/* Frees `p`, which makes haven-data exit. The server keeps running. */
-void data_helper_free(struct data_helper *p);
-/* Shuts the server down cleanly, kills it if that takes longer than `limit`, and then frees `p`. Until then,
- * `p` is listed in context->stopping_databases and delivers no more events. */
-void data_helper_shut_down(struct data_helper *p, span limit);
+struct data_helper *data_helper_next_stopping(const struct data_helper *helper);
+/* Frees `helper`, which makes haven-data exit. The server keeps running. */
+void data_helper_free(struct data_helper *helper);
+/* Shuts the server down cleanly, kills it if that takes longer than `limit`, and then frees `helper`. Until then,
+ * `helper` is listed in context->stopping_databases and delivers no more events. */
+void data_helper_shut_down(struct data_helper *helper, span limit);

@@ -89,10 +89,10 @@ static const struct config_group *find_group(const struct resource *r)
  * node of the group that is still recorded as a synchronous replica or must still confirm the primary's
  * writes (replication rule K2). haven-data needs the name of a former node to remove it from the database's
  * list of synchronous replicas. */
-static uint64_t nodes_named_in_helper_settings(const struct database_resource *c,
+static uint64_t nodes_named_in_helper_settings(const struct database_resource *db,
                                                const struct config_group *g)
 {
-        uint64_t nodes = c->instructions.sync_set | c->instructions.wait | c->view.status.waits;
+        uint64_t nodes = db->instructions.sync_set | db->instructions.wait | db->view.status.waits;
 
         for (size_t i = 0; i < g->node_count; i++)
                 nodes |= 1ULL << g->node[i];
@@ -101,49 +101,49 @@ static uint64_t nodes_named_in_helper_settings(const struct database_resource *c
 
 /* Updates the names and addresses of the nodes. A node that is no longer in the configuration keeps its
  * previous name. */
-static void update_node_names(struct database_resource *c, const struct config_group *g)
+static void update_node_names(struct database_resource *db, const struct config_group *g)
 {
-        const struct config *config = c->r.context->setup.config;
+        const struct config *config = db->r.context->setup.config;
 
-        c->named_nodes = nodes_named_in_helper_settings(c, g);
+        db->named_nodes = nodes_named_in_helper_settings(db, g);
         for (size_t i = 0; i < config->node_count; i++) {
                 const struct config_node *n = &config->node[i];
-                int link = config_as_drbd(&c->r.config)->link;
+                int link = config_as_drbd(&db->r.config)->link;
                 const struct ip *ip = link > 1 && (size_t)link <= n->address_count ? &n->address[link - 1]
                                                                                    : config_node_ip(n);
-                if (!(c->named_nodes >> i & 1))
-                        memset(&c->node[i], 0, sizeof(c->node[i]));
-                if (!(c->named_nodes >> i & 1) || !n->name[0])
+                if (!(db->named_nodes >> i & 1))
+                        memset(&db->node[i], 0, sizeof(db->node[i]));
+                if (!(db->named_nodes >> i & 1) || !n->name[0])
                         continue;
-                text_copy(c->node[i].name, DATA_NAME_SIZE, n->name);
+                text_copy(db->node[i].name, DATA_NAME_SIZE, n->name);
                 if (ip)
-                        ip_format(ip, c->node[i].address);
-                c->node[i].local[0] = '\0';
-                if (ip && (int)i == c->r.context->setup.self && !ip_equal(config_local_ip(n, ip), ip))
-                        ip_format(config_local_ip(n, ip), c->node[i].local);
+                        ip_format(ip, db->node[i].address);
+                db->node[i].local[0] = '\0';
+                if (ip && (int)i == db->r.context->setup.self && !ip_equal(config_local_ip(n, ip), ip))
+                        ip_format(config_local_ip(n, ip), db->node[i].local);
         }
 }
 
 /* Adds the settings for DRBD. Managing the kernel device requires root, and haven-data must know which file
  * system the group mounts on the device. */
-static void add_drbd_settings(const struct database_resource *c, struct data_settings *s)
+static void add_drbd_settings(const struct database_resource *db, struct data_settings *s)
 {
-        const struct config_group *g = find_group(&c->r);
+        const struct config_group *g = find_group(&db->r);
 
-        if (c->r.config.kind != RESOURCE_DRBD)
+        if (db->r.config.kind != RESOURCE_DRBD)
                 return;
         text_copy(s->user, sizeof(s->user), "root");
-        text_copy(s->disk, sizeof(s->disk), c->r.config.drbd.disk);
-        s->keep = c->r.config.drbd.keep;
+        text_copy(s->disk, sizeof(s->disk), db->r.config.drbd.disk);
+        s->keep = db->r.config.drbd.keep;
         const struct config_resource *mounted = g ? config_first_filesystem(g) : NULL;
         if (mounted)
                 text_copy(s->filesystem, sizeof(s->filesystem),
                           mounted->filesystem.fstype[0] ? mounted->filesystem.fstype : "ext4");
 }
 
-static void build_helper_settings(const struct database_resource *c, struct data_settings *s)
+static void build_helper_settings(const struct database_resource *db, struct data_settings *s)
 {
-        const struct resource *r = &c->r;
+        const struct resource *r = &db->r;
         const struct engine_setup *setup = &r->context->setup;
 
         memset(s, 0, sizeof(*s)); /* The settings are compared byte by byte. */
@@ -153,8 +153,8 @@ static void build_helper_settings(const struct database_resource *c, struct data
         text_format(s->memory, sizeof(s->memory), "%s/%s.%s/memory", setup->data_dir, r->group,
                     r->config.name);
         s->self = (uint8_t)setup->self;
-        memcpy(s->node, c->node, sizeof(c->node));
-        add_drbd_settings(c, s);
+        memcpy(s->node, db->node, sizeof(db->node));
+        add_drbd_settings(db, s);
 }
 
 static enum data_start_mode convert_bootstrap_mode(enum initial_data begin)
@@ -174,31 +174,32 @@ static enum data_start_mode convert_bootstrap_mode(enum initial_data begin)
  * waits for that replica would therefore block forever and could not be stopped. The writes are given up once
  * the lease has expired, the cluster has issued a newer epoch, or the stop has lasted for
  * BLOCKED_WRITE_TIMEOUT. Aborting them is safe, because they have not been acknowledged. */
-static bool may_abort_pending_writes(const struct database_resource *c)
+static bool may_abort_pending_writes(const struct database_resource *db)
 {
         instant now = instant_now();
 
-        return c->users_stopping && resource_should_be_primary(&c->r) &&
-               (instant_reached(now, c->r.context->lease_end) ||
-                epoch_compare(c->instructions.epoch, resource_epoch(&c->r)) > 0 ||
-                instant_reached(now, instant_add(c->users_stopping_since, BLOCKED_WRITE_TIMEOUT)));
+        return db->users_stopping && resource_should_be_primary(&db->r) &&
+               (instant_reached(now, db->r.context->lease_end) ||
+                epoch_compare(db->instructions.epoch, resource_epoch(&db->r)) > 0 ||
+                instant_reached(now, instant_add(db->users_stopping_since, BLOCKED_WRITE_TIMEOUT)));
 }
 
 /* Returns the number of seconds by which this node's replica must delay applying changes, as configured for a
  * delayed replica. Returns 0 while the replica is still recorded as synchronous (replication rule K9). */
-static uint32_t replica_delay_seconds(const struct database_resource *c)
+static uint32_t replica_delay_seconds(const struct database_resource *db)
 {
-        int self = c->r.context->setup.self;
+        int self = db->r.context->setup.self;
 
-        if (!(c->instructions.asynchronous >> self & 1))
+        if (!(db->instructions.asynchronous >> self & 1))
                 return 0;
-        return (uint32_t)(config_replica_for_node(&c->r.config, c->node[self].name).delay.us / span_s(1).us);
+        return (uint32_t)(config_replica_for_node(&db->r.config, db->node[self].name).delay.us /
+                          span_s(1).us);
 }
 
-static struct data_desired_state build_desired_state(const struct database_resource *c)
+static struct data_desired_state build_desired_state(const struct database_resource *db)
 {
-        const struct replication_instructions *k = &c->instructions;
-        struct data_desired_state w = {.goal = c->shut_down ? DATA_GOAL_DOWN : DATA_GOAL_REPLICA,
+        const struct replication_instructions *k = &db->instructions;
+        struct data_desired_state w = {.goal = db->shut_down ? DATA_GOAL_DOWN : DATA_GOAL_REPLICA,
                                        .epoch = k->epoch,
                                        .owner = k->upstream == NODE_NONE ? DATA_NO_NODE : k->upstream,
                                        .set = k->sync_set,
@@ -207,12 +208,12 @@ static struct data_desired_state build_desired_state(const struct database_resou
                                        .mark = k->may_mark,
                                        .strict = k->strict,
                                        .asynchronous = k->asynchronous,
-                                       .delay = replica_delay_seconds(c),
-                                       .alone = c->r.maintenance,
-                                       .manual_restart = config_as_database(&c->r.config)->manual_restart,
-                                       .lost = may_abort_pending_writes(c),
-                                       .switchover = c->switchover.epoch,
-                                       .hung = c->hung_epoch,
+                                       .delay = replica_delay_seconds(db),
+                                       .alone = db->r.maintenance,
+                                       .manual_restart = config_as_database(&db->r.config)->manual_restart,
+                                       .lost = may_abort_pending_writes(db),
+                                       .switchover = db->switchover.epoch,
+                                       .hung = db->hung_epoch,
                                        .source = k->source == NODE_NONE ? 0 : UINT64_C(1) << k->source,
                                        .choice = k->data_choice,
                                        .stale = k->stale,
@@ -220,13 +221,13 @@ static struct data_desired_state build_desired_state(const struct database_resou
 
         snprintf(w.document, sizeof(w.document), "%08x%02x%08x", k->version.term, k->version.author,
                  k->version.n);
-        if (!resource_should_be_primary(&c->r))
+        if (!resource_should_be_primary(&db->r))
                 return w;
         w.goal = DATA_GOAL_PRIMARY;
-        w.epoch = resource_epoch(&c->r);
-        w.owner = (uint8_t)c->r.context->setup.self;
-        w.evict = c->users_stopping &&
-                  instant_reached(instant_now(), instant_add(c->users_stopping_since, SESSION_GRACE_TIME));
+        w.epoch = resource_epoch(&db->r);
+        w.owner = (uint8_t)db->r.context->setup.self;
+        w.evict = db->users_stopping &&
+                  instant_reached(instant_now(), instant_add(db->users_stopping_since, SESSION_GRACE_TIME));
         w.wait = k->wait;
         w.may_join = k->may_join;
         return w;
@@ -257,9 +258,9 @@ static bool is_same_goal(const struct data_desired_state *a, const struct data_d
 #define REVISION_BITS 20
 #define REVISION_MASK ((1U << REVISION_BITS) - 1)
 
-static uint64_t next_command_id(struct database_resource *c)
+static uint64_t next_command_id(struct database_resource *db)
 {
-        return (uint64_t)(c->instructions.revision & REVISION_MASK) << 32 | ++c->command_count;
+        return (uint64_t)(db->instructions.revision & REVISION_MASK) << 32 | ++db->command_count;
 }
 
 static uint32_t sequence_from_command_id(uint64_t order)
@@ -267,36 +268,37 @@ static uint32_t sequence_from_command_id(uint64_t order)
         return (uint32_t)order;
 }
 
-static uint32_t revision_from_command_id(const struct database_resource *c, uint64_t order)
+static uint32_t revision_from_command_id(const struct database_resource *db, uint64_t order)
 {
-        uint32_t now = c->instructions.revision;
+        uint32_t now = db->instructions.revision;
 
         return now - ((now - (uint32_t)(order >> 32)) & REVISION_MASK);
 }
 
-static void send_desired_state(struct database_resource *c)
+static void send_desired_state(struct database_resource *db)
 {
-        struct data_desired_state want = build_desired_state(c);
+        struct data_desired_state want = build_desired_state(db);
 
         /* A report counts as settled only if it answers the current revision (replication rule K14). */
-        if (!c->helper || (c->command_count && is_same_desired_state(&want, &c->desired) &&
-                           (want.owner != DATA_NO_NODE ||
-                            revision_from_command_id(c, c->desired.order) == c->instructions.revision)))
+        if (!db->helper || (db->command_count && is_same_desired_state(&want, &db->desired) &&
+                            (want.owner != DATA_NO_NODE ||
+                             revision_from_command_id(db, db->desired.order) == db->instructions.revision)))
                 return;
-        want.order = next_command_id(c);
-        if (!c->command_count || !is_same_goal(&want, &c->desired))
-                c->goal_command_id = want.order;
-        c->desired = want;
-        data_helper_set_desired_state(c->helper, &want);
+        want.order = next_command_id(db);
+        if (!db->command_count || !is_same_goal(&want, &db->desired))
+                db->goal_command_id = want.order;
+        db->desired = want;
+        data_helper_set_desired_state(db->helper, &want);
 }
 
 /* --- Reports from haven-data --- */
 
-static bool has_stepped_down(const struct database_resource *c)
+static bool has_stepped_down(const struct database_resource *db)
 {
-        const struct epoch left = c->view.status.left;
+        const struct epoch left = db->view.status.left;
 
-        return c->view.has_report && !epoch_is_none(left) && epoch_compare(left, resource_epoch(&c->r)) >= 0;
+        return db->view.has_report && !epoch_is_none(left) &&
+               epoch_compare(left, resource_epoch(&db->r)) >= 0;
 }
 
 /* Returns true if the server may keep accepting writes although haven has not made it the primary. This
@@ -304,11 +306,11 @@ static bool has_stepped_down(const struct database_resource *c)
  * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
  * step_toward_goal() in src/resource/database/iteration.c). The exception does not apply to a server that has
  * ever been the cluster's primary, or that must replicate from another node. */
-static bool may_serve_before_first_assignment(const struct database_resource *c)
+static bool may_serve_before_first_assignment(const struct database_resource *db)
 {
-        const struct data_observed_state *is = &c->view.status;
+        const struct data_observed_state *is = &db->view.status;
 
-        return c->desired.goal == DATA_GOAL_REPLICA && c->desired.owner == DATA_NO_NODE &&
+        return db->desired.goal == DATA_GOAL_REPLICA && db->desired.owner == DATA_NO_NODE &&
                epoch_is_none(is->left) &&
                (is->data == DATA_REPLICA_UNVERIFIED || is->data == DATA_REPLICA_EMPTY);
 }
@@ -316,25 +318,25 @@ static bool may_serve_before_first_assignment(const struct database_resource *c)
 /* Returns true if the resource counts as stopped. That is the case when haven-data has received the command
  * to step down or shut down, and reports that the server is not the primary of any epoch. The server itself
  * can still be running, for example as a replica. */
-static bool has_stopped(const struct database_resource *c)
+static bool has_stopped(const struct database_resource *db)
 {
-        const struct data_observed_state *is = &c->view.status;
+        const struct data_observed_state *is = &db->view.status;
 
-        return c->view.has_report &&
-               sequence_from_command_id(is->order) >= sequence_from_command_id(c->goal_command_id) &&
+        return db->view.has_report &&
+               sequence_from_command_id(is->order) >= sequence_from_command_id(db->goal_command_id) &&
                epoch_is_none(is->epoch) &&
-               (is->role != DATA_ROLE_PRIMARY || may_serve_before_first_assignment(c));
+               (is->role != DATA_ROLE_PRIMARY || may_serve_before_first_assignment(db));
 }
 
-static void report_state_from_helper_status(struct database_resource *c)
+static void report_state_from_helper_status(struct database_resource *db)
 {
-        struct resource *r = &c->r;
-        const struct data_observed_state *is = &c->view.status;
+        struct resource *r = &db->r;
+        const struct data_observed_state *is = &db->view.status;
         bool leads = is->role == DATA_ROLE_PRIMARY && epoch_equal(is->epoch, resource_epoch(r));
 
-        if (r->state == RESOURCE_STOPPING && has_stopped(c))
+        if (r->state == RESOURCE_STOPPING && has_stopped(db))
                 resource_report(r, RESOURCE_EV_STOPPED, "%s", is->text);
-        else if (resource_should_be_primary(r) && has_stepped_down(c))
+        else if (resource_should_be_primary(r) && has_stepped_down(db))
                 resource_report(r, RESOURCE_EV_PRIMARY_LOST, "%s",
                                 is->text[0] ? is->text : "the server has stopped");
         else if (r->state == RESOURCE_STARTING && leads)
@@ -345,40 +347,40 @@ static void report_state_from_helper_status(struct database_resource *c)
 
 static void on_helper_status(void *user, const struct data_observed_state *is)
 {
-        struct database_resource *c = user;
+        struct database_resource *db = user;
 
-        c->view.has_report = true;
-        c->view.reported_at = instant_now();
-        c->view.revision = revision_from_command_id(c, is->order);
-        c->view.status = *is;
-        replica_health_update(&c->health, &c->desired, is);
-        hang_detector_on_status(&c->hang, is);
-        replica_switchover_check_catch_up(&c->switchover, &c->r, &c->placement);
-        report_state_from_helper_status(c);
-        resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
+        db->view.has_report = true;
+        db->view.reported_at = instant_now();
+        db->view.revision = revision_from_command_id(db, is->order);
+        db->view.status = *is;
+        replica_health_update(&db->health, &db->desired, is);
+        hang_detector_on_status(&db->hang, is);
+        replica_switchover_check_catch_up(&db->switchover, &db->r, &db->placement);
+        report_state_from_helper_status(db);
+        resource_report(&db->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
 }
 
 static void on_helper_event(void *user, const char *text)
 {
-        struct database_resource *c = user;
+        struct database_resource *db = user;
 
-        resource_report(&c->r, RESOURCE_EV_INFO, "%s", text);
+        resource_report(&db->r, RESOURCE_EV_INFO, "%s", text);
 }
 
 static void on_helper_failure(void *user, const char *text)
 {
-        struct database_resource *c = user;
+        struct database_resource *db = user;
 
         /* Clear `stalled`, which means that haven-data's health query is waiting for the server's reply. That
          * query ended when haven-data exited. */
-        c->view.status.stalled = false;
-        c->view.status.probe_error[0] = '\0';
-        c->hang.report_age = SPAN_ZERO;
+        db->view.status.stalled = false;
+        db->view.status.probe_error[0] = '\0';
+        db->hang.report_age = SPAN_ZERO;
         /* If haven-data has exited without ever reporting, it could not start, and has already logged the
          * reason itself. */
-        if (!c->view.has_report)
+        if (!db->view.has_report)
                 return;
-        log_warning("%s %s: %s; starting it again", c->r.ops->name, c->r.config.name, text);
+        log_warning("%s %s: %s; starting it again", db->r.ops->name, db->r.config.name, text);
 }
 
 static const struct data_helper_callbacks helper_callbacks = {
@@ -386,40 +388,40 @@ static const struct data_helper_callbacks helper_callbacks = {
 
 /* --- Hung primaries --- */
 
-static bool is_declared_hung(const struct database_resource *c)
+static bool is_declared_hung(const struct database_resource *db)
 {
-        return !epoch_is_none(c->hung_epoch) && epoch_equal(c->hung_epoch, resource_epoch(&c->r));
+        return !epoch_is_none(db->hung_epoch) && epoch_equal(db->hung_epoch, resource_epoch(&db->r));
 }
 
 /* haven-data starts the server again. */
-static void kill_replica_if_it_needs_restart(struct database_resource *c)
+static void kill_replica_if_it_needs_restart(struct database_resource *db)
 {
-        struct resource *r = &c->r;
+        struct resource *r = &db->r;
 
-        if (r->state != RESOURCE_STOPPED || r->maintenance || !c->cgroup[0] ||
-            !hang_detector_needs_restart(r) || !hang_detector_has_timed_out(&c->hang, r))
+        if (r->state != RESOURCE_STOPPED || r->maintenance || !db->cgroup[0] ||
+            !hang_detector_needs_restart(r) || !hang_detector_has_timed_out(&db->hang, r))
                 return;
-        c->hang.stall_time = SPAN_ZERO;
+        db->hang.stall_time = SPAN_ZERO;
         resource_report(r, RESOURCE_EV_INFO, "restarting the replica, which cannot serve clients: %s",
                         hang_detector_probe_error(r));
-        resource_cgroup_kill(c->cgroup);
+        resource_cgroup_kill(db->cgroup);
 }
 
 /* Kills a hung primary, but only if a replica can take over or a restart is known to help. Otherwise the kill would only add crash recovery
  * to the outage. */
-static void check_for_hang(struct database_resource *c)
+static void check_for_hang(struct database_resource *db)
 {
-        struct resource *r = &c->r;
+        struct resource *r = &db->r;
         const char *error = hang_detector_probe_error(r);
 
-        hang_detector_tick(&c->hang, r, c->helper, c->placement.has_alternative);
-        c->view.unresponsive = hang_detector_suspects_hang(&c->hang, r);
-        kill_replica_if_it_needs_restart(c);
-        if (!c->view.unresponsive || !(c->placement.has_alternative || hang_detector_needs_restart(r)) ||
-            r->maintenance || is_declared_hung(c))
+        hang_detector_tick(&db->hang, r, db->helper, db->placement.has_alternative);
+        db->view.unresponsive = hang_detector_suspects_hang(&db->hang, r);
+        kill_replica_if_it_needs_restart(db);
+        if (!db->view.unresponsive || !(db->placement.has_alternative || hang_detector_needs_restart(r)) ||
+            r->maintenance || is_declared_hung(db))
                 return;
-        if (r->state == RESOURCE_STARTED && hang_detector_decide_failover(&c->hang, r)) {
-                c->hung_epoch = resource_epoch(r);
+        if (r->state == RESOURCE_STARTED && hang_detector_decide_failover(&db->hang, r)) {
+                db->hung_epoch = resource_epoch(r);
                 if (error != NULL)
                         resource_report(r, RESOURCE_EV_PRIMARY_LOST,
                                         "cannot serve clients, so haven kills it: %s", error);
@@ -428,44 +430,44 @@ static void check_for_hang(struct database_resource *c)
                                 r, RESOURCE_EV_PRIMARY_LOST,
                                 "did not respond within the time set by 'hang-timeout', so haven kills it");
         } else if (r->state == RESOURCE_STOPPING && error == NULL && r->config.status_timeout.us > 0 &&
-                   !epoch_is_none(c->view.status.epoch) &&
-                   epoch_equal(c->view.status.epoch, resource_epoch(r))) {
-                c->hung_epoch = resource_epoch(r);
+                   !epoch_is_none(db->view.status.epoch) &&
+                   epoch_equal(db->view.status.epoch, resource_epoch(r))) {
+                db->hung_epoch = resource_epoch(r);
                 resource_set_timeout(r, HUNG_KILL_TIMEOUT);
                 resource_report(
                         r, RESOURCE_EV_INFO,
                         "killing the server, because it does not respond and a replica is waiting to take over");
         }
-        send_desired_state(c);
+        send_desired_state(db);
 }
 
 /* Reports a hung primary as stopped without waiting for its processes, which can survive SIGKILL while they
  * wait for a disk. The failover is safe anyway: the former primary cannot acknowledge a write without the
  * replica that takes over (replication rule K2). */
-static void report_hung_primary_stopped(struct database_resource *c)
+static void report_hung_primary_stopped(struct database_resource *db)
 {
-        resource_cgroup_kill(c->cgroup);
-        c->view.status.role = DATA_ROLE_FAILED;
-        c->view.status.epoch = (struct epoch){0};
-        text_copy(c->view.status.text, sizeof(c->view.status.text),
+        resource_cgroup_kill(db->cgroup);
+        db->view.status.role = DATA_ROLE_FAILED;
+        db->view.status.epoch = (struct epoch){0};
+        text_copy(db->view.status.text, sizeof(db->view.status.text),
                   "the server or its disk does not respond");
-        resource_report(&c->r, RESOURCE_EV_STOPPED, "had to be killed, because it did not stop normally");
+        resource_report(&db->r, RESOURCE_EV_STOPPED, "had to be killed, because it did not stop normally");
 }
 
 static void on_tick(void *user)
 {
-        struct database_resource *c = user;
+        struct database_resource *db = user;
 
-        loop_timer_set(c->tick, TICK_INTERVAL);
-        replica_switchover_check_catch_up(&c->switchover, &c->r, &c->placement);
-        if (c->helper)
-                check_for_hang(c);
+        loop_timer_set(db->tick, TICK_INTERVAL);
+        replica_switchover_check_catch_up(&db->switchover, &db->r, &db->placement);
+        if (db->helper)
+                check_for_hang(db);
         /* A switchover is waiting for this replica to catch up. Send an event to make the group call
          * database_is_catching_up() again. If the replica is still lagging, that call sets
          * `primary_is_waiting` again. */
-        if (c->switchover.primary_is_waiting) {
-                c->switchover.primary_is_waiting = false;
-                resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
+        if (db->switchover.primary_is_waiting) {
+                db->switchover.primary_is_waiting = false;
+                resource_report(&db->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
         }
 }
 
@@ -496,10 +498,10 @@ static void database_resource_destroy(struct resource *r)
         loop_timer_free(as_database_resource(r)->tick);
 }
 
-static void cancel_wait_for_empty_cgroup(struct database_resource *c)
+static void cancel_wait_for_empty_cgroup(struct database_resource *db)
 {
-        resource_cgroup_waiter_free(c->cgroup_waiter);
-        c->cgroup_waiter = NULL;
+        resource_cgroup_waiter_free(db->cgroup_waiter);
+        db->cgroup_waiter = NULL;
 }
 
 /* Asks haven-data to make the server the primary. If a reload has just added the resource, haven-data is not
@@ -536,66 +538,66 @@ static void database_resource_probe(struct resource *r)
 
 static void on_server_processes_killed(void *user)
 {
-        struct database_resource *c = user;
+        struct database_resource *db = user;
 
-        cancel_wait_for_empty_cgroup(c);
-        if (c->r.state == RESOURCE_STOPPING)
-                resource_report(&c->r, RESOURCE_EV_STOPPED,
+        cancel_wait_for_empty_cgroup(db);
+        if (db->r.state == RESOURCE_STOPPING)
+                resource_report(&db->r, RESOURCE_EV_STOPPED,
                                 "had to be killed, because it did not stop normally");
 }
 
 static bool database_resource_on_timeout(struct resource *r)
 {
-        struct database_resource *c = as_database_resource(r);
+        struct database_resource *db = as_database_resource(r);
 
         if (resource_should_be_primary(r)) {
                 resource_report(r, RESOURCE_EV_PRIMARY_LOST,
                                 "did not become the primary within start-timeout%s%s",
-                                c->view.status.text[0] ? "; last status: " : "", c->view.status.text);
+                                db->view.status.text[0] ? "; last status: " : "", db->view.status.text);
                 return true;
         }
-        if (r->state == RESOURCE_STOPPING && is_declared_hung(c)) {
-                report_hung_primary_stopped(c);
+        if (r->state == RESOURCE_STOPPING && is_declared_hung(db)) {
+                report_hung_primary_stopped(db);
                 return true;
         }
-        if (r->state != RESOURCE_STOPPING || !c->cgroup[0] || c->cgroup_waiter)
+        if (r->state != RESOURCE_STOPPING || !db->cgroup[0] || db->cgroup_waiter)
                 return false;
-        resource_cgroup_kill(c->cgroup);
-        c->cgroup_waiter =
-                resource_cgroup_waiter_new(r->context->setup.loop, c->cgroup, on_server_processes_killed, c);
+        resource_cgroup_kill(db->cgroup);
+        db->cgroup_waiter = resource_cgroup_waiter_new(r->context->setup.loop, db->cgroup,
+                                                       on_server_processes_killed, db);
         resource_set_timeout(r, span_s(5));
-        return c->cgroup_waiter != NULL;
+        return db->cgroup_waiter != NULL;
 }
 
 /* Shuts down the server and haven-data. The shutdown can continue after the resource has been freed. */
 static void database_resource_teardown(struct resource *r)
 {
-        struct database_resource *c = as_database_resource(r);
+        struct database_resource *db = as_database_resource(r);
 
-        if (c->helper)
-                data_helper_shut_down(c->helper, r->config.stop_timeout);
-        c->helper = NULL;
-        c->command_count = 0;
-        c->view = (struct replica_view){0};
-        c->health = (struct replica_health){0};
-        c->hang = (struct hang_detector){0};
+        if (db->helper)
+                data_helper_shut_down(db->helper, r->config.stop_timeout);
+        db->helper = NULL;
+        db->command_count = 0;
+        db->view = (struct replica_view){0};
+        db->health = (struct replica_health){0};
+        db->hang = (struct hang_detector){0};
 }
 
-static void update_helper_settings(struct database_resource *c, const struct config_group *g)
+static void update_helper_settings(struct database_resource *db, const struct config_group *g)
 {
-        struct resource *r = &c->r;
+        struct resource *r = &db->r;
         struct data_settings *s = malloc(sizeof(*s));
 
         if (!s)
                 return; /* The next call of database_resource_set_replication() tries again. */
-        update_node_names(c, g);
-        build_helper_settings(c, s);
-        if (c->helper)
-                data_helper_reconfigure(c->helper, s);
+        update_node_names(db, g);
+        build_helper_settings(db, s);
+        if (db->helper)
+                data_helper_reconfigure(db->helper, s);
         else
-                c->helper = data_helper_new(r->context, r->ops->name, c->cgroup, s, &helper_callbacks, c);
-        c->view.helper = c->helper;
-        c->settings_source = r->context->setup.config;
+                db->helper = data_helper_new(r->context, r->ops->name, db->cgroup, s, &helper_callbacks, db);
+        db->view.helper = db->helper;
+        db->settings_source = r->context->setup.config;
         explicit_bzero(s, sizeof(*s));
         free(s);
 }
@@ -604,7 +606,7 @@ static void database_resource_set_replication(struct resource *r,
                                               const struct replication_instructions *instructions,
                                               bool shut_down, bool closes)
 {
-        struct database_resource *c = as_database_resource(r);
+        struct database_resource *db = as_database_resource(r);
         const struct config_group *g = find_group(r);
 
         if (!instructions || !g) {
@@ -615,14 +617,14 @@ static void database_resource_set_replication(struct resource *r,
                                 "this node has no copy of the data, because it is not among the group's configured nodes");
                 return;
         }
-        c->instructions = *instructions;
-        c->shut_down = shut_down;
-        c->users_stopping_since = closes && !c->users_stopping ? instant_now() : c->users_stopping_since;
-        c->users_stopping = closes;
-        if (!c->helper || c->settings_source != r->context->setup.config ||
-            c->named_nodes != nodes_named_in_helper_settings(c, g))
-                update_helper_settings(c, g);
-        send_desired_state(c);
+        db->instructions = *instructions;
+        db->shut_down = shut_down;
+        db->users_stopping_since = closes && !db->users_stopping ? instant_now() : db->users_stopping_since;
+        db->users_stopping = closes;
+        if (!db->helper || db->settings_source != r->context->setup.config ||
+            db->named_nodes != nodes_named_in_helper_settings(db, g))
+                update_helper_settings(db, g);
+        send_desired_state(db);
 }
 
 static int database_resource_reconfigure(struct resource *r, const struct config_resource *config)
@@ -637,9 +639,10 @@ static int database_resource_reconfigure(struct resource *r, const struct config
 
 static const char *database_resource_status_name(const struct resource *r)
 {
-        const struct database_resource *c = (const struct database_resource *)r;
+        const struct database_resource *db = (const struct database_resource *)r;
 
-        return r->state == RESOURCE_STOPPED && c->view.has_report && c->view.status.role == DATA_ROLE_REPLICA
+        return r->state == RESOURCE_STOPPED && db->view.has_report &&
+                               db->view.status.role == DATA_ROLE_REPLICA
                        ? "follows"
                        : NULL;
 }

@@ -146,43 +146,43 @@ struct director_file_poller {
         struct file_poll_result result; /* Belongs to the worker thread while it is busy. */
 };
 
-static void read_all_files(struct file_poll_result *l)
+static void read_all_files(struct file_poll_result *result)
 {
-        char **path = calloc(l->files.file_count + 1, sizeof(*path));
+        char **path = calloc(result->files.file_count + 1, sizeof(*path));
 
-        for (size_t i = 0; path && i < l->files.file_count; i++)
-                path[i] = l->files.file[i].path;
-        l->was_read = path != NULL;
+        for (size_t i = 0; path && i < result->files.file_count; i++)
+                path[i] = result->files.file[i].path;
+        result->was_read = path != NULL;
         if (path)
-                l->error = plan_load_ldirectord_files(&l->plan, path, l->error_text);
+                result->error = plan_load_ldirectord_files(&result->plan, path, result->error_text);
         free(path);
 }
 
 static void poll_files(void *user)
 {
-        struct file_poll_result *l = &((struct director_file_poller *)user)->result;
-        bool read = l->was_read;
+        struct file_poll_result *result = &((struct director_file_poller *)user)->result;
+        bool read = result->was_read;
 
-        for (size_t i = 0; i < l->files.file_count; i++)
-                read |= plan_file_has_changed(&l->files.file[i]);
+        for (size_t i = 0; i < result->files.file_count; i++)
+                read |= plan_file_has_changed(&result->files.file[i]);
         if (read)
-                read_all_files(l);
+                read_all_files(result);
 }
 
-static void free_poll_result(struct file_poll_result *l)
+static void free_poll_result(struct file_poll_result *result)
 {
-        plan_free(&l->files);
-        plan_free(&l->plan);
+        plan_free(&result->files);
+        plan_free(&result->plan);
 }
 
 static void on_worker_done(void *user)
 {
         struct director_file_poller *poller = user;
-        struct file_poll_result l = poller->result;
+        struct file_poll_result result = poller->result;
 
         poller->result = (struct file_poll_result){0};
-        poller->on_result(poller->user, &l);
-        free_poll_result(&l);
+        poller->on_result(poller->user, &result);
+        free_poll_result(&result);
 }
 
 static void free_poller(void *user)
@@ -196,8 +196,8 @@ static void free_poller(void *user)
 /* Starts the worker thread. After each check of the files, `on_looked` is called in the event loop, and may
  * take ownership of the result's `plan`. Returns 0 or a negative errno. */
 static int director_file_poller_new(uv_loop_t *loop,
-                                    void (*on_looked)(void *user, struct file_poll_result *l), void *user,
-                                    struct director_file_poller **ret_poller)
+                                    void (*on_looked)(void *user, struct file_poll_result *result),
+                                    void *user, struct director_file_poller **ret_poller)
 {
         struct director_file_poller *poller = calloc(1, sizeof(*poller));
 
@@ -417,18 +417,18 @@ static bool is_current_file_list(const struct director_resource *d, const struct
         return same;
 }
 
-static void on_files_polled(void *user, struct file_poll_result *l)
+static void on_files_polled(void *user, struct file_poll_result *result)
 {
         struct resource *r = user;
         struct director_resource *d = as_director_resource(r);
         const struct config_director *config = find_director_config(r);
         bool counts = d->files_unread, changed = false;
 
-        if (!config || !is_current_file_list(d, &l->files))
+        if (!config || !is_current_file_list(d, &result->files))
                 return;
         struct director_plan before = d->files;
-        d->files = l->files;
-        l->files = before;
+        d->files = result->files;
+        result->files = before;
         for (size_t i = 0; i < d->files.file_count; i++) {
                 struct plan_file *file = &d->files.file[i];
                 if (!file->changed)
@@ -442,12 +442,12 @@ static void on_files_polled(void *user, struct file_poll_result *l)
                                 "%s has changed; the change takes effect at the next reload ('haven reload')",
                                 file->path);
         }
-        if (changed && l->was_read)
-                text_copy(d->file_error, sizeof(d->file_error), l->error ? l->error_text : "");
-        if (!counts || !l->was_read)
+        if (changed && result->was_read)
+                text_copy(d->file_error, sizeof(d->file_error), result->error ? result->error_text : "");
+        if (!counts || !result->was_read)
                 return;
-        int error = plan_merge_config(config, &l->plan, l->error, l->error_text);
-        if (apply_plan(r, &l->plan, error, l->error_text) == 0 && changed)
+        int error = plan_merge_config(config, &result->plan, result->error, result->error_text);
+        if (apply_plan(r, &result->plan, error, result->error_text) == 0 && changed)
                 resource_report(r, RESOURCE_EV_INFO,
                                 "applied the changes in the ldirectord configuration files");
         update_eligibility(r);

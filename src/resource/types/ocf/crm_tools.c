@@ -53,9 +53,9 @@ struct crm_tools {
 
 /* --- Attributes --- */
 
-static const char *read_shared_note(const struct resource_context *w, const char *name)
+static const char *read_shared_note(const struct resource_context *context, const char *name)
 {
-        return w->setup.notes->get(w->setup.user, name);
+        return context->setup.notes->get(context->setup.user, name);
 }
 
 static void format_attribute_key(const char *node, const char *name, char text[static CRM_TEXT_SIZE])
@@ -63,49 +63,51 @@ static void format_attribute_key(const char *node, const char *name, char text[s
         text_format(text, CRM_TEXT_SIZE, "attribute/%s/%s", node, name);
 }
 
-static bool was_set_since_havend_start(const struct resource_context *w, const char *node,
+static bool was_set_since_havend_start(const struct resource_context *context, const char *node,
                                        const char *lifetime, size_t n)
 {
         char name[NAME_SIZE + 8], now[24];
 
         text_format(name, sizeof(name), "boot/%s", node);
-        text_copy(now, sizeof(now), read_shared_note(w, name) ? read_shared_note(w, name) : "");
+        text_copy(now, sizeof(now), read_shared_note(context, name) ? read_shared_note(context, name) : "");
         return strlen(now) == n && strncmp(lifetime, now, n) == 0;
 }
 
-static bool is_online(const struct resource_context *w, size_t node)
+static bool is_online(const struct resource_context *context, size_t node)
 {
-        return (int)node == w->setup.self || !w->setup.is_offline(w->setup.user, (int)node);
+        return (int)node == context->setup.self || !context->setup.is_offline(context->setup.user, (int)node);
 }
 
 /* Returns true if the node is offline. The transient attributes of an offline node count as unset, as under
  * Pacemaker. Agents rely on this: they wait for the promotion score of a failed node to disappear before they
  * set a score for another node. */
-static bool is_named_node_offline(const struct resource_context *w, const char *node)
+static bool is_named_node_offline(const struct resource_context *context, const char *node)
 {
-        int n = config_find_node(w->setup.config, node);
+        int n = config_find_node(context->setup.config, node);
 
-        return n >= 0 && !is_online(w, (size_t)n);
+        return n >= 0 && !is_online(context, (size_t)n);
 }
 
-const char *crm_tools_get_attribute(const struct resource_context *w, const char *node, const char *name)
+const char *crm_tools_get_attribute(const struct resource_context *context, const char *node,
+                                    const char *name)
 {
         static char value[CRM_TEXT_SIZE];
         char full[CRM_TEXT_SIZE];
 
         format_attribute_key(node, name, full);
-        const char *text = read_shared_note(w, full);
+        const char *text = read_shared_note(context, full);
         if (!text || !strchr(text, ' '))
                 return NULL;
         text_copy(value, sizeof(value), text);
         size_t n = strcspn(value, " ");
         bool ever = n == strlen(LIFETIME_FOREVER) && strncmp(value, LIFETIME_FOREVER, n) == 0;
-        return ever || (was_set_since_havend_start(w, node, value, n) && !is_named_node_offline(w, node))
+        return ever || (was_set_since_havend_start(context, node, value, n) &&
+                        !is_named_node_offline(context, node))
                        ? value + n + 1
                        : NULL;
 }
 
-static int set_attribute(const struct resource_context *w, const char *lifetime, const char *node,
+static int set_attribute(const struct resource_context *context, const char *lifetime, const char *node,
                          const char *name, const char *value)
 {
         char full[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE], boot[NAME_SIZE + 8];
@@ -113,17 +115,19 @@ static int set_attribute(const struct resource_context *w, const char *lifetime,
 
         format_attribute_key(node, name, full);
         if (!value)
-                return w->setup.notes->put(w->setup.user, full, NULL);
+                return context->setup.notes->put(context->setup.user, full, NULL);
         text_format(boot, sizeof(boot), "boot/%s", node);
         if (strcmp(lifetime, LIFETIME_FOREVER) != 0 && strcmp(node, "*") != 0)
-                stamp = read_shared_note(w, boot) ? read_shared_note(w, boot) : "0";
+                stamp = read_shared_note(context, boot) ? read_shared_note(context, boot) : "0";
         text_format(text, sizeof(text), "%s %s", stamp, value);
-        return w->setup.notes->put(w->setup.user, full, text);
+        return context->setup.notes->put(context->setup.user, full, text);
 }
 
-void crm_tools_set_local_attribute(const struct resource_context *w, const char *name, const char *value)
+void crm_tools_set_local_attribute(const struct resource_context *context, const char *name,
+                                   const char *value)
 {
-        (void)set_attribute(w, "reboot", w->setup.config->node[w->setup.self].name, name, value);
+        (void)set_attribute(context, "reboot", context->setup.config->node[context->setup.self].name, name,
+                            value);
 }
 
 static void format_role_key(const char *resource, const char *node, char text[static CRM_TEXT_SIZE])
@@ -131,33 +135,33 @@ static void format_role_key(const char *resource, const char *node, char text[st
         text_format(text, CRM_TEXT_SIZE, "role/%s/%s", resource, node);
 }
 
-char crm_tools_get_role(const struct resource_context *w, const char *resource, const char *node)
+char crm_tools_get_role(const struct resource_context *context, const char *resource, const char *node)
 {
         char name[CRM_TEXT_SIZE];
 
         format_role_key(resource, node, name);
-        const char *text = read_shared_note(w, name);
+        const char *text = read_shared_note(context, name);
         return text && text[0] ? text[0] : '-';
 }
 
-void crm_tools_set_role(const struct resource_context *w, const char *resource, char role)
+void crm_tools_set_role(const struct resource_context *context, const char *resource, char role)
 {
         char name[CRM_TEXT_SIZE];
 
-        format_role_key(resource, w->setup.config->node[w->setup.self].name, name);
-        w->setup.notes->put(w->setup.user, name, (char[]){role, '\0'});
+        format_role_key(resource, context->setup.config->node[context->setup.self].name, name);
+        context->setup.notes->put(context->setup.user, name, (char[]){role, '\0'});
 }
 
 /* --- Queries --- */
 
-static void close_query(struct crm_query *a)
+static void close_query(struct crm_query *query)
 {
-        loop_watch_free(a->readable);
-        close(a->fd);
-        *a = (struct crm_query){.tools = a->tools, .fd = -1};
+        loop_watch_free(query->readable);
+        close(query->fd);
+        *query = (struct crm_query){.tools = query->tools, .fd = -1};
 }
 
-static void __attribute__((format(printf, 2, 3))) send_reply(struct crm_query *a, const char *format, ...)
+static void __attribute__((format(printf, 2, 3))) send_reply(struct crm_query *query, const char *format, ...)
 {
         char text[8 * CRM_TEXT_SIZE];
         va_list args;
@@ -165,24 +169,24 @@ static void __attribute__((format(printf, 2, 3))) send_reply(struct crm_query *a
         va_start(args, format);
         int n = vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        (void)!send(a->fd, text, (size_t)n < sizeof(text) ? (size_t)n : sizeof(text) - 1,
+        (void)!send(query->fd, text, (size_t)n < sizeof(text) ? (size_t)n : sizeof(text) - 1,
                     MSG_NOSIGNAL | MSG_DONTWAIT);
-        close_query(a);
+        close_query(query);
 }
 
 /* Replies with a line such as "node alpha 1" for each node, and "role redis heartbeat:redis alpha p" for each
  * instance. */
-static void send_cluster_status(struct crm_query *a)
+static void send_cluster_status(struct crm_query *query)
 {
-        const struct resource_context *w = a->tools->context;
-        const struct config *c = w->setup.config;
+        const struct resource_context *context = query->tools->context;
+        const struct config *c = context->setup.config;
         char text[7 * CRM_TEXT_SIZE] = "";
         size_t used = 0;
 
         for (size_t i = 0; i < c->node_count; i++)
                 if (c->node[i].name[0])
                         used += text_format(text + used, sizeof(text) - used, "node %s %d\n", c->node[i].name,
-                                            is_online(w, i));
+                                            is_online(context, i));
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];
@@ -191,65 +195,67 @@ static void send_cluster_status(struct crm_query *a)
                                 used += text_format(
                                         text + used, sizeof(text) - used, "role %s %s %s %c\n", r->name,
                                         config_as_ocf(r)->agent, c->node[node].name,
-                                        is_online(w, node)
-                                                ? crm_tools_get_role(w, r->name, c->node[node].name)
+                                        is_online(context, node)
+                                                ? crm_tools_get_role(context, r->name, c->node[node].name)
                                                 : '-');
                         }
                 }
-        send_reply(a, "ok\n%s", text);
+        send_reply(query, "ok\n%s", text);
 }
 
-static void wait_until_replicated(struct crm_query *a, const char *node, const char *name)
+static void wait_until_replicated(struct crm_query *query, const char *node, const char *name)
 {
-        format_attribute_key(node, name, a->awaited_note);
-        a->is_waiting = true;
-        loop_timer_set(a->tools->poll_timer, SPAN_ZERO);
+        format_attribute_key(node, name, query->awaited_note);
+        query->is_waiting = true;
+        loop_timer_set(query->tools->poll_timer, SPAN_ZERO);
 }
 
-static void handle_query(struct crm_query *a)
+static void handle_query(struct crm_query *query)
 {
-        const struct resource_context *w = a->tools->context;
+        const struct resource_context *context = query->tools->context;
         char text[CRM_TEXT_SIZE], *rest = text, *field[QUERY_FIELD_COUNT] = {"", "", "", "", ""};
 
-        text_copy(text, sizeof(text), a->text);
+        text_copy(text, sizeof(text), query->text);
         for (size_t i = 0; rest && i < QUERY_FIELD_COUNT; i++)
                 field[i] = i + 1 < QUERY_FIELD_COUNT ? strsep(&rest, "\n") : rest;
         if (strcmp(field[0], "view") == 0) {
-                send_cluster_status(a);
+                send_cluster_status(query);
         } else if (strcmp(field[0], "get") == 0) {
-                const char *value = crm_tools_get_attribute(w, field[1], field[2]);
+                const char *value = crm_tools_get_attribute(context, field[1], field[2]);
                 if (value)
-                        send_reply(a, "ok\n%s", value);
-                else if (w->setup.notes->is_synced(w->setup.user))
-                        send_reply(a, "none\n");
+                        send_reply(query, "ok\n%s", value);
+                else if (context->setup.notes->is_synced(context->setup.user))
+                        send_reply(query, "none\n");
                 else
-                        a->is_waiting = true;
+                        query->is_waiting = true;
         } else if (strcmp(field[0], "put") == 0 || strcmp(field[0], "drop") == 0) {
-                int error =
-                        set_attribute(w, field[3], field[1], field[2], field[0][0] == 'p' ? field[4] : NULL);
+                int error = set_attribute(context, field[3], field[1], field[2],
+                                          field[0][0] == 'p' ? field[4] : NULL);
                 if (error)
-                        send_reply(a, "error\n%s", strerror(-error));
+                        send_reply(query, "error\n%s", strerror(-error));
                 else
-                        wait_until_replicated(a, field[1], field[2]);
+                        wait_until_replicated(query, field[1], field[2]);
         } else {
-                send_reply(a, "error\nunknown request");
+                send_reply(query, "error\nunknown request");
         }
 }
 
-static void poll_waiting_query(struct crm_query *a)
+static void poll_waiting_query(struct crm_query *query)
 {
-        const struct resource_context *w = a->tools->context;
-        bool late = instant_reached(instant_now(), instant_add(a->since, QUERY_TIMEOUT));
-        int node = w->setup.self;
+        const struct resource_context *context = query->tools->context;
+        bool late = instant_reached(instant_now(), instant_add(query->since, QUERY_TIMEOUT));
+        int node = context->setup.self;
 
-        if (a->awaited_note[0] && !w->setup.notes->is_propagating(w->setup.user, a->awaited_note, &node))
-                send_reply(a, "ok\n");
+        if (query->awaited_note[0] &&
+            !context->setup.notes->is_propagating(context->setup.user, query->awaited_note, &node))
+                send_reply(query, "ok\n");
         else if (late)
-                send_reply(a, "error\n%s%s", w->setup.config->node[node].name,
-                           a->awaited_note[0] ? " did not receive the OCF agent's node attribute in time"
-                                              : " has not yet received the attributes of the other nodes");
-        else if (!a->awaited_note[0] && w->setup.notes->is_synced(w->setup.user))
-                handle_query(a);
+                send_reply(query, "error\n%s%s", context->setup.config->node[node].name,
+                           query->awaited_note[0]
+                                   ? " did not receive the OCF agent's node attribute in time"
+                                   : " has not yet received the attributes of the other nodes");
+        else if (!query->awaited_note[0] && context->setup.notes->is_synced(context->setup.user))
+                handle_query(query);
 }
 
 static void on_poll_timer(void *user)
@@ -268,21 +274,22 @@ static void on_poll_timer(void *user)
 
 static void on_query_readable(void *user, int events)
 {
-        struct crm_query *a = user;
-        ssize_t n = recv(a->fd, a->text, sizeof(a->text) - 1, MSG_DONTWAIT);
+        struct crm_query *query = user;
+        ssize_t n = recv(query->fd, query->text, sizeof(query->text) - 1, MSG_DONTWAIT);
 
         (void)events;
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
-        if (n <= 0 || a->is_waiting) {
-                close_query(a); /* The calling tool has disconnected or is no longer waiting for the reply. */
+        if (n <= 0 || query->is_waiting) {
+                close_query(
+                        query); /* The calling tool has disconnected or is no longer waiting for the reply. */
                 return;
         }
-        a->text[n] = '\0';
-        text_trim_partial_utf8(a->text);
-        handle_query(a);
-        if (a->fd != -1 && a->is_waiting)
-                loop_timer_set(a->tools->poll_timer, POLL_INTERVAL);
+        query->text[n] = '\0';
+        text_trim_partial_utf8(query->text);
+        handle_query(query);
+        if (query->fd != -1 && query->is_waiting)
+                loop_timer_set(query->tools->poll_timer, POLL_INTERVAL);
 }
 
 static void on_connection(void *user, int events)
@@ -292,14 +299,15 @@ static void on_connection(void *user, int events)
 
         (void)events;
         for (size_t i = 0; fd != -1 && i < QUERIES_MAX; i++) {
-                struct crm_query *a = &t->queries[i];
-                if (a->fd != -1)
+                struct crm_query *query = &t->queries[i];
+                if (query->fd != -1)
                         continue;
-                a->fd = fd;
-                a->since = instant_now();
-                a->readable = loop_watch_new(t->context->setup.loop, fd, UV_READABLE, on_query_readable, a);
-                if (!a->readable)
-                        close_query(a);
+                query->fd = fd;
+                query->since = instant_now();
+                query->readable =
+                        loop_watch_new(t->context->setup.loop, fd, UV_READABLE, on_query_readable, query);
+                if (!query->readable)
+                        close_query(query);
                 return;
         }
         if (fd != -1)
@@ -310,12 +318,12 @@ static void on_connection(void *user, int events)
 
 static int create_tools_directory(struct crm_tools *t)
 {
-        const struct resource_context *w = t->context;
+        const struct resource_context *context = t->context;
         char program[PROGRAM_PATH_SIZE], path[PATH_MAX + 32];
 
-        if (!program_find_helper(&w->setup, "haven-crm", program))
+        if (!program_find_helper(&context->setup, "haven-crm", program))
                 return -ENOENT;
-        text_format(t->directory, sizeof(t->directory), "%s/agents", w->setup.run_dir);
+        text_format(t->directory, sizeof(t->directory), "%s/agents", context->setup.run_dir);
         if (mkdir(t->directory, 0755) == -1 && errno != EEXIST)
                 return -errno;
         for (size_t i = 0; i < ARRAY_SIZE(tool_names); i++) {
@@ -340,18 +348,18 @@ static int open_listener(struct crm_tools *t)
         return t->listener_watch && t->poll_timer ? 0 : -ENOMEM;
 }
 
-int crm_tools_open(struct resource_context *w)
+int crm_tools_open(struct resource_context *context)
 {
         char name[NAME_SIZE + 8], boot[24];
 
-        if (w->crm_tools)
+        if (context->crm_tools)
                 return 0;
-        if (!w->setup.notes || !w->setup.is_offline)
+        if (!context->setup.notes || !context->setup.is_offline)
                 return -ENOTSUP;
         struct crm_tools *t = calloc(1, sizeof(*t));
         if (!t)
                 return -ENOMEM;
-        t->context = w;
+        t->context = context;
         t->fd = -1;
         for (size_t i = 0; i < QUERIES_MAX; i++)
                 t->queries[i] = (struct crm_query){.tools = t, .fd = -1};
@@ -362,10 +370,10 @@ int crm_tools_open(struct resource_context *w)
                 crm_tools_free(t);
                 return error;
         }
-        text_format(name, sizeof(name), "boot/%s", w->setup.config->node[w->setup.self].name);
-        text_format(boot, sizeof(boot), "%llu", (unsigned long long)w->setup.boot);
-        w->setup.notes->put(w->setup.user, name, boot);
-        w->crm_tools = t;
+        text_format(name, sizeof(name), "boot/%s", context->setup.config->node[context->setup.self].name);
+        text_format(boot, sizeof(boot), "%llu", (unsigned long long)context->setup.boot);
+        context->setup.notes->put(context->setup.user, name, boot);
+        context->crm_tools = t;
         return 0;
 }
 

@@ -27,10 +27,12 @@ void crm_tools_free(struct crm_tools *t);
 /* Returns a node attribute, or NULL if it is not set. A transient attribute also counts as not set if the
  * node is offline, or has restarted havend since setting it. The string is valid until the next call to this
  * module. */
-const char *crm_tools_get_attribute(const struct resource_context *w, const char *node, const char *name);
+const char *crm_tools_get_attribute(const struct resource_context *context, const char *node,
+                                    const char *name);
 /* Sets a transient attribute of this node, or deletes it if `value` is NULL. */
-void crm_tools_set_local_attribute(const struct resource_context *w, const char *name, const char *value);
+void crm_tools_set_local_attribute(const struct resource_context *context, const char *name,
+                                   const char *value);
 /* Returns the last reported role of the resource on that node: 'u' for unpromoted, 'p' for promoted, or '-'
  * for not running. */
-char crm_tools_get_role(const struct resource_context *w, const char *resource, const char *node);
-void crm_tools_set_role(const struct resource_context *w, const char *resource, char role);
+char crm_tools_get_role(const struct resource_context *context, const char *resource, const char *node);
+void crm_tools_set_role(const struct resource_context *context, const char *resource, char role);

@@ -28,20 +28,20 @@ static void remove_from_list(struct final_stop *s)
 static void on_stop_done(void *user, const struct action_result *result)
 {
         struct final_stop *s = user;
-        struct resource_context *w = s->context;
+        struct resource_context *context = s->context;
 
         if (result->status != 0)
                 log_warning("ocf %s: stop action %s", s->name, result->text);
         remove_from_list(s);
         free(s);
-        if (!w->stopping_databases && !w->final_stops && w->on_shutdown_done)
-                w->on_shutdown_done(w->shutdown_user);
+        if (!context->stopping_databases && !context->final_stops && context->on_shutdown_done)
+                context->on_shutdown_done(context->shutdown_user);
 }
 
-void final_stop_begin(struct resource_context *w, const struct action_request *want, const char *name)
+void final_stop_begin(struct resource_context *context, const struct action_request *want, const char *name)
 {
         struct final_stop *s = calloc(1, sizeof(*s));
-        int error = s ? action_run(w->setup.loop, want, on_stop_done, s, &s->action) : -ENOMEM;
+        int error = s ? action_run(context->setup.loop, want, on_stop_done, s, &s->action) : -ENOMEM;
 
         if (error) {
                 log_warning("ocf %s: cannot be stopped: %s; stop the resource manually", name,
@@ -49,25 +49,25 @@ void final_stop_begin(struct resource_context *w, const struct action_request *w
                 free(s);
                 return;
         }
-        s->context = w;
-        s->next = w->final_stops;
-        w->final_stops = s;
+        s->context = context;
+        s->next = context->final_stops;
+        context->final_stops = s;
         text_copy(s->name, sizeof(s->name), name);
 }
 
-bool final_stop_is_running(const struct resource_context *w, const char *name)
+bool final_stop_is_running(const struct resource_context *context, const char *name)
 {
-        for (const struct final_stop *s = w->final_stops; s; s = s->next)
+        for (const struct final_stop *s = context->final_stops; s; s = s->next)
                 if (strcmp(s->name, name) == 0)
                         return true;
         return false;
 }
 
-void final_stop_free_all(struct resource_context *w)
+void final_stop_free_all(struct resource_context *context)
 {
-        while (w->final_stops) {
-                struct final_stop *s = w->final_stops;
-                w->final_stops = s->next;
+        while (context->final_stops) {
+                struct final_stop *s = context->final_stops;
+                context->final_stops = s->next;
                 action_free(s->action);
                 free(s);
         }

@@ -48,47 +48,47 @@ struct ocf_metadata {
 
 static void end_metadata_wait(void *user)
 {
-        struct ocf_metadata *a = user;
+        struct ocf_metadata *metadata = user;
 
-        a->slow = a->query != NULL;
-        a->pending = false;
-        loop_timer_cancel(a->wait_timer);
-        a->on_change(a->user);
+        metadata->slow = metadata->query != NULL;
+        metadata->pending = false;
+        loop_timer_cancel(metadata->wait_timer);
+        metadata->on_change(metadata->user);
 }
 
 int ocf_metadata_new(const struct engine_setup *setup, const char *agent, ocf_metadata_ready_fn *on_change,
                      void *user, struct ocf_metadata **ret_advice)
 {
-        struct ocf_metadata *a = calloc(1, sizeof(*a));
+        struct ocf_metadata *metadata = calloc(1, sizeof(*metadata));
 
-        if (!a)
+        if (!metadata)
                 return -ENOMEM;
-        *a = (struct ocf_metadata){.setup = setup,
-                                   .agent = agent,
-                                   .on_change = on_change,
-                                   .user = user,
-                                   .interval = DEFAULT_MONITOR_INTERVAL};
-        a->wait_timer = loop_timer_new(setup->loop, end_metadata_wait, a);
-        if (!a->wait_timer) {
-                free(a);
+        *metadata = (struct ocf_metadata){.setup = setup,
+                                          .agent = agent,
+                                          .on_change = on_change,
+                                          .user = user,
+                                          .interval = DEFAULT_MONITOR_INTERVAL};
+        metadata->wait_timer = loop_timer_new(setup->loop, end_metadata_wait, metadata);
+        if (!metadata->wait_timer) {
+                free(metadata);
                 return -ENOMEM;
         }
-        memcpy(a->timeout, default_timeouts, sizeof(default_timeouts));
-        *ret_advice = a;
+        memcpy(metadata->timeout, default_timeouts, sizeof(default_timeouts));
+        *ret_advice = metadata;
         return 0;
 }
 
-void ocf_metadata_free(struct ocf_metadata *a)
+void ocf_metadata_free(struct ocf_metadata *metadata)
 {
-        if (!a)
+        if (!metadata)
                 return;
-        action_free(a->query);
-        loop_timer_free(a->wait_timer);
-        free(a->reloadable);
-        free(a);
+        action_free(metadata->query);
+        loop_timer_free(metadata->wait_timer);
+        free(metadata->reloadable);
+        free(metadata);
 }
 
-static void parse_query_output(struct ocf_metadata *a, const struct action_result *result)
+static void parse_query_output(struct ocf_metadata *metadata, const struct action_result *result)
 {
         const char *names = strstr(result->output, RELOADABLE_PREFIX);
         unsigned timeout[PROGRAM_ACTION_COUNT], interval, promoted;
@@ -96,64 +96,65 @@ static void parse_query_output(struct ocf_metadata *a, const struct action_resul
         if (result->status != 0 ||
             sscanf(result->output, "%u %u %u %u %u", &timeout[PROGRAM_START], &timeout[PROGRAM_STOP],
                    &timeout[PROGRAM_PROBE], &interval, &promoted) != 5) {
-                log_info("cannot read the recommended timeouts of agent %s, using the defaults: %s", a->agent,
-                         result->text);
-                a->failed_quickly = !a->slow;
+                log_info("cannot read the recommended timeouts of agent %s, using the defaults: %s",
+                         metadata->agent, result->text);
+                metadata->failed_quickly = !metadata->slow;
                 return;
         }
         for (int i = 0; i < PROGRAM_ACTION_COUNT; i++)
                 if (timeout[i] > 0)
-                        a->timeout[i] = span_max(span_ms(timeout[i]), RECOMMENDED_TIME_MIN);
+                        metadata->timeout[i] = span_max(span_ms(timeout[i]), RECOMMENDED_TIME_MIN);
         if (interval > 0)
-                a->interval = span_max(span_ms(interval), RECOMMENDED_TIME_MIN);
+                metadata->interval = span_max(span_ms(interval), RECOMMENDED_TIME_MIN);
         if (promoted > 0)
-                a->promoted_interval = span_max(span_ms(promoted), RECOMMENDED_TIME_MIN);
+                metadata->promoted_interval = span_max(span_ms(promoted), RECOMMENDED_TIME_MIN);
         if (names) {
                 names += strlen(RELOADABLE_PREFIX);
-                a->reloadable = strndup(names, strcspn(names, "\n"));
+                metadata->reloadable = strndup(names, strcspn(names, "\n"));
         }
 }
 
 static void on_query_done(void *user, const struct action_result *result)
 {
-        struct ocf_metadata *a = user;
+        struct ocf_metadata *metadata = user;
 
-        a->query = NULL;
-        parse_query_output(a, result);
-        end_metadata_wait(a);
+        metadata->query = NULL;
+        parse_query_output(metadata, result);
+        end_metadata_wait(metadata);
 }
 
-void ocf_metadata_query(struct ocf_metadata *a)
+void ocf_metadata_query(struct ocf_metadata *metadata)
 {
         char path[AGENT_PATH_SIZE], root[AGENT_PATH_SIZE];
 
-        if (a->queried || !a->agent[0] || !program_find_helper(a->setup, "haven-agent", path))
+        if (metadata->queried || !metadata->agent[0] ||
+            !program_find_helper(metadata->setup, "haven-agent", path))
                 return;
-        a->queried = true;
+        metadata->queried = true;
         snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root_directory());
-        struct action_request want = {.argv = (char *[]){path, "times", (char *)a->agent, NULL},
+        struct action_request want = {.argv = (char *[]){path, "times", (char *)metadata->agent, NULL},
                                       .env = (char *[]){root, NULL},
                                       .cgroup = "",
                                       .timeout = QUERY_TIMEOUT};
-        int error = action_run(a->setup->loop, &want, on_query_done, a, &a->query);
+        int error = action_run(metadata->setup->loop, &want, on_query_done, metadata, &metadata->query);
         if (error)
                 log_info("cannot query agent %s for its recommended timeouts, using the defaults: %s",
-                         a->agent, strerror(-error));
+                         metadata->agent, strerror(-error));
         else
-                loop_timer_set(a->wait_timer, METADATA_WAIT_MAX);
-        a->pending = !error;
-        a->failed_quickly = error != 0;
+                loop_timer_set(metadata->wait_timer, METADATA_WAIT_MAX);
+        metadata->pending = !error;
+        metadata->failed_quickly = error != 0;
 }
 
-void ocf_metadata_query_or_retry(struct ocf_metadata *a)
+void ocf_metadata_query_or_retry(struct ocf_metadata *metadata)
 {
-        bool repeats = a->failed_quickly && !a->query;
+        bool repeats = metadata->failed_quickly && !metadata->query;
 
-        a->queried &= !repeats;
-        ocf_metadata_query(a);
+        metadata->queried &= !repeats;
+        ocf_metadata_query(metadata);
         /* Actions do not wait for a repeated query. Otherwise an agent whose metadata can never be read would
          * delay every start. */
-        a->pending &= !repeats;
+        metadata->pending &= !repeats;
 }
 
 /* Returns the configured timeout, or zero if the agent's recommendation applies. */
@@ -169,34 +170,36 @@ bool ocf_metadata_supplies_timeout(const struct config_resource *c, enum program
         return configured_timeout(c, action).us == 0;
 }
 
-bool ocf_metadata_is_pending(const struct ocf_metadata *a, const struct config_resource *c,
+bool ocf_metadata_is_pending(const struct ocf_metadata *metadata, const struct config_resource *c,
                              enum program_action action)
 {
-        return a->pending && ocf_metadata_supplies_timeout(c, action);
+        return metadata->pending && ocf_metadata_supplies_timeout(c, action);
 }
 
-span ocf_metadata_action_timeout(const struct ocf_metadata *a, const struct config_resource *c,
+span ocf_metadata_action_timeout(const struct ocf_metadata *metadata, const struct config_resource *c,
                                  enum program_action action)
 {
-        return ocf_metadata_supplies_timeout(c, action) ? a->timeout[action] : configured_timeout(c, action);
+        return ocf_metadata_supplies_timeout(c, action) ? metadata->timeout[action]
+                                                        : configured_timeout(c, action);
 }
 
-span ocf_metadata_monitor_interval(const struct ocf_metadata *a, bool promoted)
+span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool promoted)
 {
-        return promoted && a->promoted_interval.us > 0 ? a->promoted_interval : a->interval;
+        return promoted && metadata->promoted_interval.us > 0 ? metadata->promoted_interval
+                                                              : metadata->interval;
 }
 
-bool ocf_metadata_supports_reload(const struct ocf_metadata *a)
+bool ocf_metadata_supports_reload(const struct ocf_metadata *metadata)
 {
-        return a->reloadable != NULL;
+        return metadata->reloadable != NULL;
 }
 
-bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *a, const char *parameter)
+bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter)
 {
         char name[256];
 
         text_format(name, sizeof(name), "%.*s", (int)strcspn(parameter, "="), parameter);
-        return a->reloadable && text_list_contains(a->reloadable, name);
+        return metadata->reloadable && text_list_contains(metadata->reloadable, name);
 }
 
 /* --- Reloadable parameters --- */

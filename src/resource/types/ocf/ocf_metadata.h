@@ -16,28 +16,28 @@ typedef void ocf_metadata_ready_fn(void *user);
  * are not copied and must remain valid. Returns 0 or a negative errno. */
 int ocf_metadata_new(const struct engine_setup *setup, const char *agent, ocf_metadata_ready_fn *on_change,
                      void *user, struct ocf_metadata **ret_advice);
-void ocf_metadata_free(struct ocf_metadata *a);
+void ocf_metadata_free(struct ocf_metadata *metadata);
 /* Starts reading the OCF agent's metadata in the background, unless that has already been started. */
-void ocf_metadata_query(struct ocf_metadata *a);
+void ocf_metadata_query(struct ocf_metadata *metadata);
 /* Works like ocf_metadata_query(), but also repeats a query that failed quickly, because the agent might have
  * been installed since. No action waits for a repeated query. */
-void ocf_metadata_query_or_retry(struct ocf_metadata *a);
+void ocf_metadata_query_or_retry(struct ocf_metadata *metadata);
 /* Returns true if no timeout is configured for the action, so that the timeout in the agent's metadata
  * applies. */
 bool ocf_metadata_supplies_timeout(const struct config_resource *c, enum program_action action);
 /* Returns true if the action needs the agent's recommended timeout and the metadata has not arrived yet. The
  * action should then wait until `on_change` is called. */
-bool ocf_metadata_is_pending(const struct ocf_metadata *a, const struct config_resource *c,
+bool ocf_metadata_is_pending(const struct ocf_metadata *metadata, const struct config_resource *c,
                              enum program_action action);
 /* Returns the action's configured timeout, or else the timeout that the agent's metadata recommends. */
-span ocf_metadata_action_timeout(const struct ocf_metadata *a, const struct config_resource *c,
+span ocf_metadata_action_timeout(const struct ocf_metadata *metadata, const struct config_resource *c,
                                  enum program_action action);
-span ocf_metadata_monitor_interval(const struct ocf_metadata *a, bool promoted);
+span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool promoted);
 /* Returns true if the agent has the action reload-agent. */
-bool ocf_metadata_supports_reload(const struct ocf_metadata *a);
+bool ocf_metadata_supports_reload(const struct ocf_metadata *metadata);
 /* Returns true if the action reload-agent can apply a change of `parameter`, which has the form
  * NAME=VALUE. */
-bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *a, const char *parameter);
+bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter);
 
 /* The changed parameters that the agent's action reload-agent can apply to a running OCF resource. */
 

@@ -12,10 +12,10 @@
 
 #include <stdlib.h>
 
-static void save_no_failure_case(void *user, const struct prove_scenario *c)
+static void save_no_failure_case(void *user, const struct prove_scenario *scenario)
 {
-        if (c->failed_count == 0)
-                *(struct prove_scenario *)user = *c;
+        if (scenario->failed_count == 0)
+                *(struct prove_scenario *)user = *scenario;
 }
 
 /* Computes where the groups run when all nodes are online. */

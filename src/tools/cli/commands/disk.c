@@ -45,11 +45,11 @@ static bool derive_disk_auth_keys(const struct config *c, struct disk_keys *ret_
 
 /* Removes the poison pill (reset request) that node `sender` has written for node `to`. Returns 1 if there
  * was one, 0 if not, or a negative errno. */
-static int clear_poison_pill_from_sender(const struct disk_device *a, const struct disk_header *h,
+static int clear_poison_pill_from_sender(const struct disk_device *device, const struct disk_header *h,
                                          const struct disk_keys *keys, uint8_t sender, uint8_t to)
 {
         struct pill_table pills;
-        int error = disk_device_read(a, pill_table_offset(sender), block_buffer, sizeof(block_buffer));
+        int error = disk_device_read(device, pill_table_offset(sender), block_buffer, sizeof(block_buffer));
 
         if (error)
                 return error;
@@ -58,7 +58,7 @@ static int clear_poison_pill_from_sender(const struct disk_device *a, const stru
                 return 0;
         pills.to[to] = (struct poison_pill){.number = 0};
         pill_table_encode(&pills, h->uuid, keys, block_buffer);
-        error = disk_device_write(a, pill_table_offset(sender), block_buffer, sizeof(block_buffer));
+        error = disk_device_write(device, pill_table_offset(sender), block_buffer, sizeof(block_buffer));
         return error ? error : 1;
 }
 
@@ -132,7 +132,7 @@ struct node_disk_records {
         struct pill_node_status pill_reader;
 };
 
-static int read_all_node_records(const struct disk_device *a, const struct disk_header *h,
+static int read_all_node_records(const struct disk_device *device, const struct disk_header *h,
                                  struct node_disk_records *ret_slot)
 {
         static const struct disk_keys no_keys;
@@ -143,12 +143,12 @@ static int read_all_node_records(const struct disk_device *a, const struct disk_
                 const uint8_t *bytes[2] = {record_buffers[i], record_buffers[i] + DISK_RECORD_SIZE};
                 size_t n[2];
                 unsigned which;
-                error = disk_device_read_records(a, h, i, record_buffers[i], n);
+                error = disk_device_read_records(device, h, i, record_buffers[i], n);
                 if (!error)
                         ret_slot[i].record_status = disk_record_decode_newest(bytes, n, h->uuid, i, &no_keys,
                                                                               &ret_slot[i].record, &which);
                 if (!error)
-                        error = disk_device_read(a, pill_status_offset(i), block, sizeof(block));
+                        error = disk_device_read(device, pill_status_offset(i), block, sizeof(block));
                 if (!error)
                         ret_slot[i].pill_reader_status =
                                 pill_status_decode(block, h->uuid, i, &no_keys, &ret_slot[i].pill_reader);
@@ -164,13 +164,13 @@ static void format_uuid(const uint8_t uuid[static DISK_UUID_SIZE], char text[sta
                 at += sprintf(at, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", uuid[i]);
 }
 
-static bool read_header(const struct disk_device *a, struct disk_header *ret_header,
+static bool read_header(const struct disk_device *device, struct disk_header *ret_header,
                         enum disk_decode_result *ret_is)
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
 
         *ret_is = DISK_BLANK;
-        if (disk_device_read(a, 0, block, sizeof(block)) == 0)
+        if (disk_device_read(device, 0, block, sizeof(block)) == 0)
                 *ret_is = disk_header_decode(block, ret_header);
         return *ret_is == DISK_OK;
 }
@@ -204,7 +204,8 @@ static bool is_device_in_use(const char *path)
         return fd == -1 && errno == EBUSY;
 }
 
-static bool detect_active_writer(const struct disk_device *a, const struct disk_header *h, uint8_t *ret_node)
+static bool detect_active_writer(const struct disk_device *device, const struct disk_header *h,
+                                 uint8_t *ret_node)
 {
         static struct node_disk_records before[DISK_NODES_MAX], after[DISK_NODES_MAX];
         static uint8_t mail[2][DISK_NODES_MAX][DISK_NODES_MAX][DISK_MESSAGE_HEADER_SIZE];
@@ -214,13 +215,13 @@ static bool detect_active_writer(const struct disk_device *a, const struct disk_
         for (int pass = 0; pass < 2; pass++) {
                 if (pass)
                         sleep(WRITER_DETECTION_S);
-                if (read_all_node_records(a, h, pass ? after : before) != 0)
+                if (read_all_node_records(device, h, pass ? after : before) != 0)
                         /* If the old records cannot be read, assume no writer, so that the disk can be
                          * initialized. */
                         return false;
                 for (uint8_t i = 0; i < h->node_count; i++)
                         for (uint8_t j = 0; j < h->node_count; j++)
-                                if (disk_device_read_message(a, i, j, bytes, &n) == 0)
+                                if (disk_device_read_message(device, i, j, bytes, &n) == 0)
                                         memcpy(mail[pass][i][j], bytes, DISK_MESSAGE_HEADER_SIZE);
         }
         for (uint8_t i = 0; i < h->node_count; i++)
@@ -237,7 +238,7 @@ static bool detect_active_writer(const struct disk_device *a, const struct disk_
 
 /* Checks that the disk is large enough, is not in use, and holds no data (unless `force` is set). Returns
  * CLI_OK if it may be formatted; otherwise prints the reason for refusing. */
-static enum cli_status check_safe_to_init(const struct disk_device *a, const char *path, uint8_t nodes,
+static enum cli_status check_safe_to_init(const struct disk_device *device, const char *path, uint8_t nodes,
                                           bool force)
 {
         char what[DISK_ERROR_SIZE];
@@ -245,28 +246,28 @@ static enum cli_status check_safe_to_init(const struct disk_device *a, const cha
         enum disk_decode_result is;
         uint8_t node;
 
-        if (a->block_device && is_device_in_use(path))
+        if (device->block_device && is_device_in_use(path))
                 return cli_fail(
                         "%s is mounted or otherwise in use; nothing was written; the arbiter disk must be a device or partition that nothing else uses",
                         path);
-        if (a->bytes < DISK_REQUIRED_SIZE(nodes))
+        if (device->bytes < DISK_REQUIRED_SIZE(nodes))
                 return cli_fail(
                         "%s is too small: it has %llu KiB, but %u nodes require %llu KiB; nothing was written; use a larger device",
-                        path, (unsigned long long)a->bytes / 1024, nodes,
+                        path, (unsigned long long)device->bytes / 1024, nodes,
                         (unsigned long long)DISK_REQUIRED_SIZE(nodes) / 1024);
-        if (read_header(a, &h, &is)) {
+        if (read_header(device, &h, &is)) {
                 if (!force)
                         return cli_fail(
                                 "%s is already initialized for cluster %s (%u nodes); initializing it again erases the votes that protect the cluster from split brain. To initialize it anyway, stop havend on all nodes, then add --force",
                                 path, h.cluster, h.node_count);
-                if (detect_active_writer(a, &h, &node))
+                if (detect_active_writer(device, &h, &node))
                         return cli_fail(
                                 "%s: node %u of cluster %s is currently writing to it as its arbiter disk; stop "
                                 "havend on all nodes first; nothing was written",
                                 path, node + 1u, h.cluster);
                 return CLI_OK;
         }
-        if (!force && disk_device_has_foreign_data(a, what))
+        if (!force && disk_device_has_foreign_data(device, what))
                 return cli_fail("%s contains %s; nothing was written; use --force to overwrite it", path,
                                 what);
         if (!force && is != DISK_BLANK)
@@ -276,7 +277,7 @@ static enum cli_status check_safe_to_init(const struct disk_device *a, const cha
         return CLI_OK;
 }
 
-static int format_disk_area(const struct disk_device *a, const struct config *c, uint8_t nodes,
+static int format_disk_area(const struct disk_device *device, const struct config *c, uint8_t nodes,
                             const char *path)
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
@@ -289,7 +290,7 @@ static int format_disk_area(const struct disk_device *a, const struct config *c,
         randombytes_buf(h.uuid, sizeof(h.uuid));
         for (uint64_t at = 0; at < bytes && !error; at += WRITE_CHUNK_SIZE) {
                 uint64_t n = bytes - at < WRITE_CHUNK_SIZE ? bytes - at : WRITE_CHUNK_SIZE;
-                error = disk_device_write(a, at, zeros, (size_t)n);
+                error = disk_device_write(device, at, zeros, (size_t)n);
                 if (shown)
                         fprintf(stderr, "\r%s: %llu of %llu KiB", path, (unsigned long long)(at + n) / 1024,
                                 (unsigned long long)bytes / 1024);
@@ -298,7 +299,7 @@ static int format_disk_area(const struct disk_device *a, const struct config *c,
                 fputs("\r\033[K", stderr);
         /* Write the header last, so that an incompletely formatted disk is not recognized as valid. */
         disk_header_encode(&h, block);
-        return error ? error : disk_device_write(a, 0, block, sizeof(block));
+        return error ? error : disk_device_write(device, 0, block, sizeof(block));
 }
 
 /* Returns the number of nodes to reserve space for, or 0 if --nodes is out of range. */

@@ -40,31 +40,32 @@ struct disk_latency_limits cli_disk_latency_limits(const struct config *c)
 /* Imitates the I/O with which a node renews its lease on the quorum tiebreaker disk: one write, followed by a
  * read of all nodes' records. The write goes to a scratch block, so that it is safe in a running cluster.
  * Stores the duration of the write in *ret_wrote. Returns 0 or a negative errno. */
-static int run_write_read_cycle(const struct disk_device *a, const struct disk_header *h, span *ret_wrote)
+static int run_write_read_cycle(const struct disk_device *device, const struct disk_header *h,
+                                span *ret_wrote)
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t scratch[DISK_BLOCK_SIZE], bytes[2 * DISK_RECORD_SIZE],
                 mail[DISK_MESSAGE_SIZE];
         instant began = instant_now();
         size_t n[2];
-        int error = disk_device_write(a, DISK_SCRATCH_OFFSET, scratch, sizeof(scratch));
+        int error = disk_device_write(device, DISK_SCRATCH_OFFSET, scratch, sizeof(scratch));
 
         *ret_wrote = span_between(began, instant_now());
         for (uint8_t i = 0; i < h->node_count && !error; i++) {
-                error = disk_device_read_records(a, h, i, bytes, n);
+                error = disk_device_read_records(device, h, i, bytes, n);
                 if (!error)
-                        error = disk_device_read_message(a, i, 0, mail, n);
+                        error = disk_device_read_message(device, i, 0, mail, n);
         }
         return error;
 }
 
-static int collect_samples(const struct disk_device *a, const struct disk_header *h,
+static int collect_samples(const struct disk_device *device, const struct disk_header *h,
                            struct latency_samples *s)
 {
         instant from = instant_now();
 
         while (s->count < SAMPLES_MAX && span_between(from, instant_now()).us < MEASURE_DURATION.us) {
                 instant began = instant_now();
-                int error = run_write_read_cycle(a, h, &s->write_time[s->count]);
+                int error = run_write_read_cycle(device, h, &s->write_time[s->count]);
                 if (error)
                         return error;
                 s->total_time[s->count++] = span_between(began, instant_now());

@@ -264,7 +264,7 @@ static bool find_mirror_containing_path(struct cli_mirror_context *run, const ch
         return false;
 }
 
-static enum cli_status run_on_paths(const struct mirror_subcommand *o, const struct arguments *a,
+static enum cli_status run_on_paths(const struct mirror_subcommand *subcommand, const struct arguments *a,
                                     const struct config *c)
 {
         enum cli_status status = CLI_OK;
@@ -273,7 +273,7 @@ static enum cli_status run_on_paths(const struct mirror_subcommand *o, const str
                 struct cli_mirror_context run = {.arguments = a, .config = c};
 
                 if (find_mirror_containing_path(&run, a->positional[i]))
-                        o->run(&run);
+                        subcommand->run(&run);
                 else
                         run.status = cli_fail(
                                 "%s is not in a mirrored directory; specify a path that belongs to a mirror section in %s",
@@ -283,8 +283,8 @@ static enum cli_status run_on_paths(const struct mirror_subcommand *o, const str
         return status;
 }
 
-static enum cli_status run_on_all_mirrors(const struct mirror_subcommand *o, const struct arguments *a,
-                                          const struct config *c)
+static enum cli_status run_on_all_mirrors(const struct mirror_subcommand *subcommand,
+                                          const struct arguments *a, const struct config *c)
 {
         struct cli_mirror_context run = {.arguments = a, .config = c};
         enum cli_status status = CLI_OK;
@@ -292,7 +292,7 @@ static enum cli_status run_on_all_mirrors(const struct mirror_subcommand *o, con
 
         for (; next_mirror(&run); any = true) {
                 run.status = CLI_OK;
-                o->run(&run);
+                subcommand->run(&run);
                 status = status == CLI_OK ? run.status : status;
         }
         return any ? status
@@ -301,18 +301,19 @@ static enum cli_status run_on_all_mirrors(const struct mirror_subcommand *o, con
 }
 
 static enum cli_status check_arguments(const struct command *command, const struct arguments *a,
-                                       const struct mirror_subcommand *o)
+                                       const struct mirror_subcommand *subcommand)
 {
         span duration;
 
-        if (o->needs_path && a->count < 2)
-                return command_usage_error(command, "'%s' requires a PATH", o->name);
+        if (subcommand->needs_path && a->count < 2)
+                return command_usage_error(command, "'%s' requires a PATH", subcommand->name);
         for (int option = 0; option < NUM_CLI_OPTIONS; option++) {
                 if (!a->given[option] || option == OPTION_JSON)
                         continue;
-                if (!(o->options & BIT(option)))
+                if (!(subcommand->options & BIT(option)))
                         return command_usage_error(command, "--%s does not apply to '%s'",
-                                                   arguments_option_name((enum cli_option)option), o->name);
+                                                   arguments_option_name((enum cli_option)option),
+                                                   subcommand->name);
                 if ((option == OPTION_TIMEOUT || option == OPTION_SINCE) &&
                     (span_parse(a->value[option], &duration) != 0 || duration.us <= 0))
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
@@ -325,19 +326,20 @@ static enum cli_status check_arguments(const struct command *command, const stru
 
 enum cli_status command_mirror(const struct command *command, const struct arguments *a)
 {
-        const struct mirror_subcommand *o = operations;
+        const struct mirror_subcommand *subcommand = operations;
 
-        while (o < operations + ARRAY_SIZE(operations) && strcmp(o->name, a->positional[0]) != 0)
-                o++;
-        if (o == operations + ARRAY_SIZE(operations))
+        while (subcommand < operations + ARRAY_SIZE(operations) &&
+               strcmp(subcommand->name, a->positional[0]) != 0)
+                subcommand++;
+        if (subcommand == operations + ARRAY_SIZE(operations))
                 return command_usage_error(command, "unknown operation '%s'", a->positional[0]);
-        enum cli_status status = check_arguments(command, a, o);
+        enum cli_status status = check_arguments(command, a, subcommand);
         if (status != CLI_OK)
                 return status;
         struct config *c = cli_load_config_file(NULL);
         if (!c)
                 return CLI_FAILED;
-        status = a->count > 1 ? run_on_paths(o, a, c) : run_on_all_mirrors(o, a, c);
+        status = a->count > 1 ? run_on_paths(subcommand, a, c) : run_on_all_mirrors(subcommand, a, c);
         config_free(c);
         return status;
 }

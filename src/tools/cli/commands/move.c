@@ -76,10 +76,10 @@ static struct view *receive_status(struct control_connection *c, enum cli_status
 }
 
 /* Returns true if the group is assigned to the target node, whether or not it has started there. */
-static bool is_assigned_to_target(const struct move_request *w, const struct view_group *g)
+static bool is_assigned_to_target(const struct move_request *move, const struct view_group *g)
 {
         return g->node[0] &&
-               (w->node ? strcmp(g->node, w->node) == 0 : strcmp(g->node, w->original_node) != 0);
+               (move->node ? strcmp(g->node, move->node) == 0 : strcmp(g->node, move->original_node) != 0);
 }
 
 static bool is_started(const struct view_group *g)
@@ -111,7 +111,7 @@ static void print_move_progress(const struct view_group *g, char last_line[stati
 /* Returns true if there is no point in waiting for the move any longer, and writes the reason to `text`. One
  * such case is a target node that stops responding during the move. The cluster then gives the group back to
  * its previous node and drops the move request. */
-static bool has_move_failed(const struct view *v, const struct move_request *w, const struct view_group *g,
+static bool has_move_failed(const struct view *v, const struct move_request *move, const struct view_group *g,
                             const struct move_progress *p, char *text, size_t size)
 {
         bool still = span_to_ms(span_between(p->last_transition, instant_now())) > STALL_TIMEOUT_MS;
@@ -120,16 +120,16 @@ static bool has_move_failed(const struct view *v, const struct move_request *w, 
                 snprintf(
                         text, size,
                         "group %s is no longer in the configuration: a reload removed the group before the move was complete",
-                        w->group);
+                        move->group);
         else if (v->maintenance)
                 snprintf(text, size, "%s will move when maintenance ends ('haven maintenance off')", g->name);
         else if (still && !p->assigned && g->maintenance[0] && strcmp(g->maintenance, "resource") != 0)
                 snprintf(text, size, "%s will move when its maintenance ends; see 'haven status'", g->name);
-        else if (w->node && text_has_word(g->failed_on, w->node))
+        else if (move->node && text_has_word(g->failed_on, move->node))
                 snprintf(text, size,
                          "%s failed to start on %s; see 'haven events --all' for the cause, fix it, then "
                          "run 'haven clear %s'",
-                         g->name, w->node, g->name);
+                         g->name, move->node, g->name);
         else if (p->failed_on_target)
                 snprintf(text, size, "%s failed on the new node; see 'haven events --all %s' for the cause",
                          g->name, g->name);
@@ -140,7 +140,7 @@ static bool has_move_failed(const struct view *v, const struct move_request *w, 
                 snprintf(text, size,
                          "%s is back on %s because %s did not take it over; see 'haven events' "
                          "for the cause",
-                         g->name, g->node, w->node ? w->node : "the other node");
+                         g->name, g->node, move->node ? move->node : "the other node");
         else
                 return false;
         return true;
@@ -148,14 +148,14 @@ static bool has_move_failed(const struct view *v, const struct move_request *w, 
 
 /* Evaluates one status update. Returns true if the move has succeeded or failed, and stores the result in
  * *ret_status. */
-static bool is_move_finished(const struct view *v, const struct move_request *w, struct move_progress *p,
+static bool is_move_finished(const struct view *v, const struct move_request *move, struct move_progress *p,
                              enum cli_status *ret_status)
 {
-        const struct view_group *g = view_find_group(v, w->group);
+        const struct view_group *g = view_find_group(v, move->group);
         instant now = instant_now();
         char why[SERVICE_TEXT_SIZE];
-        enum service_state service = service_watch_evaluate(&w->watch, v, why);
-        bool has_arrived = g && is_assigned_to_target(w, g) && is_started(g);
+        enum service_state service = service_watch_evaluate(&move->watch, v, why);
+        bool has_arrived = g && is_assigned_to_target(move, g) && is_started(g);
 
         if (!g || !is_group_settled(g) || (has_arrived && service == SERVICE_PENDING))
                 p->last_transition = now;
@@ -164,21 +164,21 @@ static bool is_move_finished(const struct view *v, const struct move_request *w,
         *ret_status = CLI_OK;
         if (has_arrived && service == SERVICE_VERIFIED)
                 return true;
-        p->assigned |= g && is_assigned_to_target(w, g);
+        p->assigned |= g && is_assigned_to_target(move, g);
         p->failed_on_target = service == SERVICE_FAILED;
         p->will_return =
-                g && service_node_is_eligible(g, w->original_node) && strcmp(g->code, "stop-failed") != 0;
-        if (has_move_failed(v, w, g, p, why, sizeof(why)))
+                g && service_node_is_eligible(g, move->original_node) && strcmp(g->code, "stop-failed") != 0;
+        if (has_move_failed(v, move, g, p, why, sizeof(why)))
                 *ret_status = cli_fail("%s", why);
         else if (span_between(p->start, now).us >= span_s(MOVE_TIMEOUT_S).us)
-                *ret_status = cli_fail("%s has not moved after %d s; see 'haven explain %s'", w->group,
-                                       MOVE_TIMEOUT_S, w->group);
+                *ret_status = cli_fail("%s has not moved after %d s; see 'haven explain %s'", move->group,
+                                       MOVE_TIMEOUT_S, move->group);
         return *ret_status != CLI_OK;
 }
 
 /* Tells the user why the move is delayed, by printing the output of `haven explain`. This is done at most
  * once, when the group has been neither starting nor stopping for STALL_TIMEOUT_MS. */
-static void explain_delay(const struct arguments *a, const struct move_request *w, struct move_progress *p)
+static void explain_delay(const struct arguments *a, const struct move_request *move, struct move_progress *p)
 {
         json_t *answer;
 
@@ -186,16 +186,16 @@ static void explain_delay(const struct arguments *a, const struct move_request *
             span_to_ms(span_between(p->last_transition, instant_now())) <= STALL_TIMEOUT_MS)
                 return;
         p->delay_explained = true;
-        if (cli_request(a->socket, json_pack("{s:s, s:s}", "command", "explain", "group", w->group),
+        if (cli_request(a->socket, json_pack("{s:s, s:s}", "command", "explain", "group", move->group),
                         CLI_QUERY_TIMEOUT_S, &answer) != CLI_OK)
                 return;
         const char *text = json_string_value(json_object_get(answer, "text"));
-        printf("%s has not started to move yet:\n%s\n", w->group, text ? text : "");
+        printf("%s has not started to move yet:\n%s\n", move->group, text ? text : "");
         fflush(stdout);
         json_decref(answer);
 }
 
-static enum cli_status wait_for_move(const struct arguments *a, const struct move_request *w)
+static enum cli_status wait_for_move(const struct arguments *a, const struct move_request *move)
 {
         struct move_progress p = {.start = instant_now()};
         struct control_connection c;
@@ -210,31 +210,31 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
         connection_send(&c, json_pack("{s:s}", "command", "watch"));
         while (!over) {
                 struct view *v = receive_status(&c, &status);
-                over = !v || is_move_finished(v, w, &p, &status);
+                over = !v || is_move_finished(v, move, &p, &status);
                 if (!over)
-                        explain_delay(a, w, &p);
+                        explain_delay(a, move, &p);
                 free(v);
         }
         connection_close(&c);
         if (p.failed_on_target && p.will_return)
-                goal_wait_for_return(&w->watch, a->socket);
+                goal_wait_for_return(&move->watch, a->socket);
         return status;
 }
 
-/* Stores in `w->original_node` the node that runs the group before the move, so that the command can tell
+/* Stores in `move->original_node` the node that runs the group before the move, so that the command can tell
  * when the group has reached another node. */
-static enum cli_status record_current_owner(const struct arguments *a, struct move_request *w)
+static enum cli_status record_current_owner(const struct arguments *a, struct move_request *move)
 {
         json_t *answer;
         enum cli_status status =
                 cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &answer);
         struct view *v = status == CLI_OK ? parse_status(answer, &status) : NULL;
-        const struct view_group *g = v ? view_find_group(v, w->group) : NULL;
+        const struct view_group *g = v ? view_find_group(v, move->group) : NULL;
 
         if (g)
-                snprintf(w->original_node, sizeof(w->original_node), "%s", g->node);
+                snprintf(move->original_node, sizeof(move->original_node), "%s", g->node);
         if (g && is_started(g))
-                service_watch_add(&w->watch, g, false);
+                service_watch_add(&move->watch, g, false);
         json_decref(answer);
         free(v);
         return status;
@@ -244,21 +244,21 @@ enum cli_status command_move(const struct command *command, const struct argumen
 {
         /* Also accept "haven move GROUP to NODE". */
         bool has_to = a->count == 3 && strcmp(a->positional[1], "to") == 0;
-        struct move_request w = {.group = a->positional[0],
-                                 .node = a->count > 1 ? a->positional[1 + has_to] : NULL};
+        struct move_request move = {.group = a->positional[0],
+                                    .node = a->count > 1 ? a->positional[1 + has_to] : NULL};
         json_t *answer, *request;
 
         if (a->count == 3 && !has_to)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[2]);
-        if (a->given[OPTION_ACCEPT_LOSS] && !w.node)
+        if (a->given[OPTION_ACCEPT_LOSS] && !move.node)
                 return command_usage_error(
                         command,
                         "--accept-loss requires the NODE whose data is to be kept: haven move GROUP NODE --accept-loss");
-        enum cli_status status = a->given[OPTION_NO_WAIT] ? CLI_OK : record_current_owner(a, &w);
+        enum cli_status status = a->given[OPTION_NO_WAIT] ? CLI_OK : record_current_owner(a, &move);
 
         if (status != CLI_OK)
                 return status;
-        request = json_pack("{s:s, s:s, s:s*}", "command", "move", "group", w.group, "node", w.node);
+        request = json_pack("{s:s, s:s, s:s*}", "command", "move", "group", move.group, "node", move.node);
         if (a->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
         status = cli_request(a->socket, cli_add_force(a, request), CLI_COMMAND_TIMEOUT_S, &answer);
@@ -268,5 +268,5 @@ enum cli_status command_move(const struct command *command, const struct argumen
         if (a->given[OPTION_NO_WAIT] && text && *text)
                 printf("%s\n", text);
         json_decref(answer);
-        return a->given[OPTION_NO_WAIT] ? CLI_OK : wait_for_move(a, &w);
+        return a->given[OPTION_NO_WAIT] ? CLI_OK : wait_for_move(a, &move);
 }

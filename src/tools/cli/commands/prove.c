@@ -23,40 +23,41 @@ struct failure_simulation_report {
 };
 
 static const char *format_failed_node_names(const struct failure_simulation_report *r,
-                                            const struct prove_scenario *c, char *text, size_t size)
+                                            const struct prove_scenario *scenario, char *text, size_t size)
 {
-        const char *a = c->failed_count > 0 ? r->settings->node_name[c->failed[0]] : "";
-        const char *b = c->failed_count > 1 ? r->settings->node_name[c->failed[1]] : "";
+        const char *a = scenario->failed_count > 0 ? r->settings->node_name[scenario->failed[0]] : "";
+        const char *b = scenario->failed_count > 1 ? r->settings->node_name[scenario->failed[1]] : "";
 
-        if (c->failed_count == 0)
+        if (scenario->failed_count == 0)
                 snprintf(text, size, "(none)");
-        else if (c->failed_count == 1)
+        else if (scenario->failed_count == 1)
                 snprintf(text, size, "%s", a);
         else
-                snprintf(text, size, "%s%s%s", a, c->order_independent ? " and " : ", then ", b);
+                snprintf(text, size, "%s%s%s", a, scenario->order_independent ? " and " : ", then ", b);
         return text;
 }
 
-static bool is_any_group_down(const struct failure_simulation_report *r, const struct prove_scenario *c)
+static bool is_any_group_down(const struct failure_simulation_report *r,
+                              const struct prove_scenario *scenario)
 {
         for (uint8_t g = 0; g < r->settings->group_count; g++)
-                if (prove_is_group_down(c, r->settings, g))
+                if (prove_is_group_down(scenario, r->settings, g))
                         return true;
         return false;
 }
 
-static const char *group_down_reason(const struct prove_scenario *c, uint8_t g)
+static const char *group_down_reason(const struct prove_scenario *scenario, uint8_t g)
 {
-        if (c->quorum && c->group[g].to != NODE_NONE)
+        if (scenario->quorum && scenario->group[g].to != NODE_NONE)
                 return "it depends on a group that cannot run (setting 'after' or 'restart-with')";
-        return c->quorum ? placement_reason_text(c->group[g].reason) : "no quorum";
+        return scenario->quorum ? placement_reason_text(scenario->group[g].reason) : "no quorum";
 }
 
-static const char *group_not_simulated_reason(const struct prove_scenario *c, uint8_t g)
+static const char *group_not_simulated_reason(const struct prove_scenario *scenario, uint8_t g)
 {
-        if (c->group[g].reason == PLACEMENT_DEPENDENCY_STOPPED)
+        if (scenario->group[g].reason == PLACEMENT_DEPENDENCY_STOPPED)
                 return "it depends on a group that starts out stopped (setting 'initial-state')";
-        return c->group[g].reason == PLACEMENT_DISABLED
+        return scenario->group[g].reason == PLACEMENT_DISABLED
                        ? "it starts out stopped (setting 'initial-state')"
                        : "it starts out in maintenance (setting 'initial-state')";
 }
@@ -90,41 +91,41 @@ static void print_table_header(struct failure_simulation_report *r)
         printf("  load\n");
 }
 
-/* Prints "NODE load/capacity" for each node that survives the simulated failure `c` and has a capacity limit.
+/* Prints "NODE load/capacity" for each node that survives the simulated failure `scenario` and has a capacity limit.
  * The load is the capacity that the node's groups use. */
-static void print_node_loads(const struct failure_simulation_report *r, const struct prove_scenario *c)
+static void print_node_loads(const struct failure_simulation_report *r, const struct prove_scenario *scenario)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++) {
-                bool failed = memchr(c->failed, i, c->failed_count) != NULL;
+                bool failed = memchr(scenario->failed, i, scenario->failed_count) != NULL;
                 if (failed || r->settings->capacity[i] == 0)
                         continue;
-                printf("  %s %u/%u", r->settings->node_name[i], c->quorum ? c->load[i] : 0,
+                printf("  %s %u/%u", r->settings->node_name[i], scenario->quorum ? scenario->load[i] : 0,
                        r->settings->capacity[i]);
         }
 }
 
 static void print_failure_scenario_row(const struct failure_simulation_report *r,
-                                       const struct prove_scenario *c)
+                                       const struct prove_scenario *scenario)
 {
         const struct cluster_settings *s = r->settings;
         char name[3 * CLUSTER_NAME_SIZE];
 
-        printf("%-*s", r->first_column_width, format_failed_node_names(r, c, name, sizeof(name)));
+        printf("%-*s", r->first_column_width, format_failed_node_names(r, scenario, name, sizeof(name)));
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (!s->group[g].everywhere)
                         printf("  %-*s", cell_width(s, g),
-                               !c->running_on[g] ? "-" : s->node_name[c->group[g].to]);
-        print_node_loads(r, c);
+                               !scenario->running_on[g] ? "-" : s->node_name[scenario->group[g].to]);
+        print_node_loads(r, scenario);
         putchar('\n');
-        for (uint8_t g = 0; c->failed_count == 0 && g < s->group_count; g++)
-                if (prove_is_group_kept_stopped(c, g))
+        for (uint8_t g = 0; scenario->failed_count == 0 && g < s->group_count; g++)
+                if (prove_is_group_kept_stopped(scenario, g))
                         printf("%-*s  %s is not simulated: %s\n", r->first_column_width, "", s->group[g].name,
-                               group_not_simulated_reason(c, g));
-        for (uint8_t g = 0; c->quorum && g < s->group_count; g++)
-                if (prove_is_group_down(c, s, g))
+                               group_not_simulated_reason(scenario, g));
+        for (uint8_t g = 0; scenario->quorum && g < s->group_count; g++)
+                if (prove_is_group_down(scenario, s, g))
                         printf("%-*s  %s stops: %s\n", r->first_column_width, "", s->group[g].name,
-                               group_down_reason(c, g));
-        if (!c->quorum && is_any_group_down(r, c))
+                               group_down_reason(scenario, g));
+        if (!scenario->quorum && is_any_group_down(r, scenario))
                 printf("%-*s  all groups stop: no quorum\n", r->first_column_width, "");
 }
 
@@ -177,9 +178,9 @@ static void print_summary(const struct failure_simulation_report *r)
 /* --- JSON output --- */
 
 /* Adds to the JSON object `to` the list of nodes that run the instances or replicas of group `g` after the
- * simulated failure `c`, in the order of the group's node list. Does nothing for a group that has neither. */
-static void add_instances_json(const struct failure_simulation_report *r, const struct prove_scenario *c,
-                               uint8_t g, json_t *to)
+ * simulated failure `scenario`, in the order of the group's node list. Does nothing for a group that has neither. */
+static void add_instances_json(const struct failure_simulation_report *r,
+                               const struct prove_scenario *scenario, uint8_t g, json_t *to)
 {
         const struct cluster_settings *s = r->settings;
         const struct cluster_group *group = &s->group[g];
@@ -191,60 +192,65 @@ static void add_instances_json(const struct failure_simulation_report *r, const 
                 return;
         json_t *nodes = json_array();
         for (uint8_t i = 0; i < group->node_count; i++) {
-                bool runs = c->running_on[g] & 1ULL << group->node[i];
-                if (group->everywhere ? runs
-                                      : !runs && !prove_is_group_kept_stopped(c, g) &&
-                                                !(s->initial_standby & 1ULL << group->node[i]) &&
-                                                !memchr(c->failed, group->node[i], c->failed_count))
+                bool runs = scenario->running_on[g] & 1ULL << group->node[i];
+                if (group->everywhere
+                            ? runs
+                            : !runs && !prove_is_group_kept_stopped(scenario, g) &&
+                                      !(s->initial_standby & 1ULL << group->node[i]) &&
+                                      !memchr(scenario->failed, group->node[i], scenario->failed_count))
                         json_array_append_new(nodes, json_string(s->node_name[group->node[i]]));
         }
         json_object_set_new(to, group->everywhere ? "instances" : "replicas", nodes);
 }
 
 static void add_failure_scenario_json(const struct failure_simulation_report *r,
-                                      const struct prove_scenario *c)
+                                      const struct prove_scenario *scenario)
 {
         const struct cluster_settings *s = r->settings;
         json_t *failed = json_array(), *groups = json_array(), *nodes = json_array();
 
         assert(failed && groups && nodes);
-        for (uint8_t i = 0; i < c->failed_count; i++)
-                json_array_append_new(failed, json_string(s->node_name[c->failed[i]]));
+        for (uint8_t i = 0; i < scenario->failed_count; i++)
+                json_array_append_new(failed, json_string(s->node_name[scenario->failed[i]]));
         for (uint8_t g = 0; g < s->group_count; g++) {
-                bool lost = prove_is_group_down(c, s, g), everywhere = s->group[g].everywhere;
-                json_array_append_new(
-                        groups, json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
-                                          !c->running_on[g] || everywhere ? "" : s->node_name[c->group[g].to],
-                                          "lost", lost, "why",
-                                          lost ? group_down_reason(c, g)
-                                          : prove_is_group_kept_stopped(c, g)
-                                                  ? group_not_simulated_reason(c, g)
-                                                  : placement_reason_text(c->group[g].reason)));
-                add_instances_json(r, c, g, json_array_get(groups, g));
+                bool lost = prove_is_group_down(scenario, s, g), everywhere = s->group[g].everywhere;
+                json_array_append_new(groups,
+                                      json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
+                                                !scenario->running_on[g] || everywhere
+                                                        ? ""
+                                                        : s->node_name[scenario->group[g].to],
+                                                "lost", lost, "why",
+                                                lost ? group_down_reason(scenario, g)
+                                                : prove_is_group_kept_stopped(scenario, g)
+                                                        ? group_not_simulated_reason(scenario, g)
+                                                        : placement_reason_text(scenario->group[g].reason)));
+                add_instances_json(r, scenario, g, json_array_get(groups, g));
         }
         for (uint8_t i = 0; i < s->node_count; i++)
-                if (!memchr(c->failed, i, c->failed_count))
-                        json_array_append_new(nodes, json_pack("{s:s, s:i, s:i}", "name", s->node_name[i],
-                                                               "load", c->quorum ? (int)c->load[i] : 0,
-                                                               "capacity", (int)s->capacity[i]));
-        json_array_append_new(r->cases, json_pack("{s:o, s:b, s:b, s:o, s:o}", "failed", failed, "any_order",
-                                                  c->failed_count < 2 || c->order_independent, "quorum",
-                                                  c->quorum, "groups", groups, "nodes", nodes));
+                if (!memchr(scenario->failed, i, scenario->failed_count))
+                        json_array_append_new(nodes,
+                                              json_pack("{s:s, s:i, s:i}", "name", s->node_name[i], "load",
+                                                        scenario->quorum ? (int)scenario->load[i] : 0,
+                                                        "capacity", (int)s->capacity[i]));
+        json_array_append_new(r->cases,
+                              json_pack("{s:o, s:b, s:b, s:o, s:o}", "failed", failed, "any_order",
+                                        scenario->failed_count < 2 || scenario->order_independent, "quorum",
+                                        scenario->quorum, "groups", groups, "nodes", nodes));
 }
 
-static void on_failure_scenario_result(void *user, const struct prove_scenario *c)
+static void on_failure_scenario_result(void *user, const struct prove_scenario *scenario)
 {
         struct failure_simulation_report *r = user;
 
-        if (is_any_group_down(r, c)) {
-                r->baseline_outages += c->failed_count == 0;
-                r->single_failure_outages += c->failed_count == 1;
-                r->double_failure_outages += c->failed_count == 2;
+        if (is_any_group_down(r, scenario)) {
+                r->baseline_outages += scenario->failed_count == 0;
+                r->single_failure_outages += scenario->failed_count == 1;
+                r->double_failure_outages += scenario->failed_count == 2;
         }
         if (r->cases)
-                add_failure_scenario_json(r, c);
+                add_failure_scenario_json(r, scenario);
         else
-                print_failure_scenario_row(r, c);
+                print_failure_scenario_row(r, scenario);
 }
 
 static void simulate_and_report(struct failure_simulation_report *r, const struct config *c, bool json)

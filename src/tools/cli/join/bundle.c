@@ -34,49 +34,50 @@ static void decode_file(struct reader *r, struct join_file *f)
         f->bytes = reader_get_bytes(r, f->size);
 }
 
-uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n)
+uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
 {
-        size_t capacity = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + p->key.size;
+        size_t capacity = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + bundle->key.size;
         struct writer w;
 
-        for (size_t i = 0; i < p->file_count; i++)
-                capacity += FILE_HEADER_SIZE_MAX + p->file[i].size;
+        for (size_t i = 0; i < bundle->file_count; i++)
+                capacity += FILE_HEADER_SIZE_MAX + bundle->file[i].size;
         uint8_t *bytes = capacity <= JOIN_MESSAGE_SIZE_MAX ? malloc(capacity) : NULL;
         if (!bytes)
                 return NULL;
         writer_init(&w, bytes, capacity);
         writer_put_u8(&w, BUNDLE_VERSION);
-        writer_put_u8(&w, p->cluster_started ? FLAG_CLUSTER_STARTED : 0);
-        writer_put_text(&w, p->cluster);
-        writer_put_text(&w, p->inviter);
-        writer_put_text(&w, p->node);
-        encode_file(&w, &p->key);
-        writer_put_u8(&w, (uint8_t)p->file_count);
-        for (size_t i = 0; i < p->file_count; i++)
-                encode_file(&w, &p->file[i]);
+        writer_put_u8(&w, bundle->cluster_started ? FLAG_CLUSTER_STARTED : 0);
+        writer_put_text(&w, bundle->cluster);
+        writer_put_text(&w, bundle->inviter);
+        writer_put_text(&w, bundle->node);
+        encode_file(&w, &bundle->key);
+        writer_put_u8(&w, (uint8_t)bundle->file_count);
+        for (size_t i = 0; i < bundle->file_count; i++)
+                encode_file(&w, &bundle->file[i]);
         *ret_n = (size_t)(w.at - bytes);
         return bytes;
 }
 
 int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel)
 {
-        struct join_bundle p = {0};
+        struct join_bundle bundle = {0};
         struct reader r;
 
         reader_init(&r, bytes, n);
         uint8_t version = reader_get_u8(&r);
-        p.cluster_started = reader_get_u8(&r) & FLAG_CLUSTER_STARTED;
-        reader_get_text(&r, p.cluster, sizeof(p.cluster));
-        reader_get_text(&r, p.inviter, sizeof(p.inviter));
-        reader_get_text(&r, p.node, sizeof(p.node));
-        decode_file(&r, &p.key);
-        p.file_count = reader_get_u8(&r);
-        if (r.failed || version != BUNDLE_VERSION || p.file_count == 0 || p.file_count > CONFIG_FILES_MAX)
+        bundle.cluster_started = reader_get_u8(&r) & FLAG_CLUSTER_STARTED;
+        reader_get_text(&r, bundle.cluster, sizeof(bundle.cluster));
+        reader_get_text(&r, bundle.inviter, sizeof(bundle.inviter));
+        reader_get_text(&r, bundle.node, sizeof(bundle.node));
+        decode_file(&r, &bundle.key);
+        bundle.file_count = reader_get_u8(&r);
+        if (r.failed || version != BUNDLE_VERSION || bundle.file_count == 0 ||
+            bundle.file_count > CONFIG_FILES_MAX)
                 return -EBADMSG;
-        for (size_t i = 0; i < p.file_count; i++)
-                decode_file(&r, &p.file[i]);
+        for (size_t i = 0; i < bundle.file_count; i++)
+                decode_file(&r, &bundle.file[i]);
         if (r.failed)
                 return -EBADMSG;
-        *ret_parcel = p;
+        *ret_parcel = bundle;
         return 0;
 }

@@ -31,7 +31,7 @@ struct join_bundle {
 
 /* Serializes the cluster key and the configuration files for a joining node. The caller frees the result.
  * Returns NULL if the result could exceed JOIN_MESSAGE_SIZE_MAX. */
-uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n);
+uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n);
 /* Decodes the message with the cluster key and the configuration files that a joining node has received.
  * Returns 0 or -EBADMSG. The file contents in the result point into `bytes`. */
 int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel);

@@ -276,11 +276,11 @@ struct join_listener {
         struct pending_client client[PENDING_CLIENTS_MAX];
 };
 
-static void close_client(struct pending_client *g)
+static void close_client(struct pending_client *client)
 {
-        if (g->fd != -1)
-                close(g->fd);
-        g->fd = -1;
+        if (client->fd != -1)
+                close(client->fd);
+        client->fd = -1;
 }
 
 /* Accepts a connection. If all slots are in use, the oldest connection is dropped, so that idle clients
@@ -289,24 +289,24 @@ static void accept_client(struct join_listener *l)
 {
         struct sockaddr_storage from;
         socklen_t size = sizeof(from);
-        struct pending_client *g = &l->client[0];
+        struct pending_client *client = &l->client[0];
         struct ip ip;
 
         int fd = accept4(JOIN_LISTEN_FD, (struct sockaddr *)&from, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd == -1)
                 return;
-        for (int i = 0; i < PENDING_CLIENTS_MAX && g->fd != -1; i++)
-                if (l->client[i].fd == -1 || instant_before(l->client[i].deadline, g->deadline))
-                        g = &l->client[i];
-        close_client(g);
-        *g = (struct pending_client){.fd = fd, .deadline = instant_add(instant_now(), HELLO_TIMEOUT)};
+        for (int i = 0; i < PENDING_CLIENTS_MAX && client->fd != -1; i++)
+                if (l->client[i].fd == -1 || instant_before(l->client[i].deadline, client->deadline))
+                        client = &l->client[i];
+        close_client(client);
+        *client = (struct pending_client){.fd = fd, .deadline = instant_add(instant_now(), HELLO_TIMEOUT)};
         ip_from_sockaddr((const struct sockaddr *)&from, &ip);
-        ip_format(&ip, g->address);
+        ip_format(&ip, client->address);
 }
 
-static void record_wrong_token(struct join_listener *l, const struct pending_client *g)
+static void record_wrong_token(struct join_listener *l, const struct pending_client *client)
 {
-        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_WRONG_TOKEN, g->address);
+        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_WRONG_TOKEN, client->address);
         if (++l->wrong_tokens < WRONG_TOKENS_MAX)
                 return;
         join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_TOO_MANY_TRIES, "");
@@ -315,33 +315,33 @@ static void record_wrong_token(struct join_listener *l, const struct pending_cli
 
 /* Sends the join request "HOST ADDRESS" to the parent, and waits for its answer. Returns false if the parent
  * has exited. */
-static bool forward_request_to_parent(const struct pending_client *g, const struct join_message *host,
+static bool forward_request_to_parent(const struct pending_client *client, const struct join_message *host,
                                       struct join_message *ret_answer)
 {
         char text[REQUEST_SIZE_MAX + IP_TEXT_SIZE + 2];
 
-        snprintf(text, sizeof(text), "%s %s", (const char *)host->bytes, g->address);
+        snprintf(text, sizeof(text), "%s %s", (const char *)host->bytes, client->address);
         return join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_REQUEST, text) == 0 &&
                join_ipc_receive(JOIN_IPC_FD, ret_answer) == 0;
 }
 
 /* Waits until the joining machine reports whether it has installed the cluster key and the configuration, and
  * passes that result to the parent process `haven invite`. */
-static void relay_install_result(struct pending_client *g, struct join_keys *keys)
+static void relay_install_result(struct pending_client *client, struct join_keys *keys)
 {
         struct join_message outcome;
-        int error = join_receive_encrypted(g->fd, keys, REQUEST_SIZE_MAX * 8,
+        int error = join_receive_encrypted(client->fd, keys, REQUEST_SIZE_MAX * 8,
                                            instant_add(instant_now(), INSTALL_TIMEOUT), &outcome);
 
         if (error || outcome.type != JOIN_MSG_INSTALL_RESULT)
-                join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, g->address);
+                join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, client->address);
         else
                 join_ipc_send(JOIN_IPC_FD, JOIN_MSG_INSTALL_RESULT, outcome.bytes, outcome.size);
         if (!error)
                 free(outcome.bytes);
 }
 
-static void serve_client(struct join_listener *l, struct pending_client *g)
+static void serve_client(struct join_listener *l, struct pending_client *client)
 {
         uint8_t answer[JOIN_ANSWER_SIZE];
         struct join_keys keys;
@@ -351,41 +351,41 @@ static void serve_client(struct join_listener *l, struct pending_client *g)
         /* A valid first handshake message (hello) does not prove that the client knows the token, because an
          * attacker could replay a captured one. The client is authenticated only by its next message, which
          * such an attacker cannot encrypt. */
-        if (!join_handshake_respond(l->token, g->hello, answer, &keys) ||
-            join_write_all(g->fd, answer, sizeof(answer), soon) != 0 ||
-            join_receive_encrypted(g->fd, &keys, REQUEST_SIZE_MAX, soon, &host) != 0) {
-                record_wrong_token(l, g);
+        if (!join_handshake_respond(l->token, client->hello, answer, &keys) ||
+            join_write_all(client->fd, answer, sizeof(answer), soon) != 0 ||
+            join_receive_encrypted(client->fd, &keys, REQUEST_SIZE_MAX, soon, &host) != 0) {
+                record_wrong_token(l, client);
                 return;
         }
-        l->finished = host.type != JOIN_MSG_REQUEST || !forward_request_to_parent(g, &host, &given);
+        l->finished = host.type != JOIN_MSG_REQUEST || !forward_request_to_parent(client, &host, &given);
         if (!l->finished) {
-                int error = join_send_encrypted(g->fd, &keys, &given,
+                int error = join_send_encrypted(client->fd, &keys, &given,
                                                 instant_add(instant_now(), SEND_BUNDLE_TIMEOUT));
                 /* The join token is for one use only. The invitation therefore ends once the cluster key and
                  * the configuration have been sent, even if they may not have arrived. */
                 l->finished = given.type == JOIN_MSG_BUNDLE;
                 if (l->finished && error)
-                        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, g->address);
+                        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, client->address);
                 else if (l->finished)
-                        relay_install_result(g, &keys);
+                        relay_install_result(client, &keys);
         }
         free(host.bytes);
         free(given.bytes);
 }
 
-static void receive_hello(struct join_listener *l, struct pending_client *g)
+static void receive_hello(struct join_listener *l, struct pending_client *client)
 {
-        ssize_t n = recv(g->fd, g->hello + g->used, JOIN_HELLO_SIZE - g->used, 0);
+        ssize_t n = recv(client->fd, client->hello + client->used, JOIN_HELLO_SIZE - client->used, 0);
 
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n > 0) {
-                g->used += (size_t)n;
-                if (g->used < JOIN_HELLO_SIZE)
+                client->used += (size_t)n;
+                if (client->used < JOIN_HELLO_SIZE)
                         return;
-                serve_client(l, g);
+                serve_client(l, client);
         }
-        close_client(g);
+        close_client(client);
 }
 
 /* Waits until a socket is readable, or until the invitation or a client times out. */
@@ -396,12 +396,12 @@ static void poll_sockets(struct join_listener *l, struct pollfd p[static PENDING
         p[0] = (struct pollfd){.fd = JOIN_IPC_FD, .events = POLLIN};
         p[1] = (struct pollfd){.fd = JOIN_LISTEN_FD, .events = POLLIN};
         for (int i = 0; i < PENDING_CLIENTS_MAX; i++) {
-                struct pending_client *g = &l->client[i];
-                if (g->fd != -1 && instant_reached(now, g->deadline))
-                        close_client(g);
-                if (g->fd != -1)
-                        until = instant_min(until, g->deadline);
-                p[i + 2] = (struct pollfd){.fd = g->fd, .events = POLLIN};
+                struct pending_client *client = &l->client[i];
+                if (client->fd != -1 && instant_reached(now, client->deadline))
+                        close_client(client);
+                if (client->fd != -1)
+                        until = instant_min(until, client->deadline);
+                p[i + 2] = (struct pollfd){.fd = client->fd, .events = POLLIN};
         }
         if (poll(p, PENDING_CLIENTS_MAX + 2, (int)span_to_ms(span_between(now, until))) <= 0)
                 for (int i = 0; i < PENDING_CLIENTS_MAX + 2; i++)

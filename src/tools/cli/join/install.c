@@ -40,10 +40,10 @@ static int rename_to_backup(struct join_undo_entry *p)
         return -EEXIST;
 }
 
-static struct join_undo_entry *next_undo_entry(struct join_undo_log *p, const char *path)
+static struct join_undo_entry *next_undo_entry(struct join_undo_log *undo, const char *path)
 {
-        assert(p->count < JOIN_UNDO_ENTRIES_MAX);
-        struct join_undo_entry *here = &p->entry[p->count];
+        assert(undo->count < JOIN_UNDO_ENTRIES_MAX);
+        struct join_undo_entry *here = &undo->entry[undo->count];
         *here = (struct join_undo_entry){0};
         return text_copy(here->path, sizeof(here->path), path) ? here : NULL;
 }
@@ -66,9 +66,10 @@ static int create_parent_directory(const char *path)
         return mkdir(dirname(copy), 0755) == -1 && errno != EEXIST ? -errno : 0;
 }
 
-int join_install_file(struct join_undo_log *p, const char *path, const void *bytes, size_t n, unsigned mode)
+int join_install_file(struct join_undo_log *undo, const char *path, const void *bytes, size_t n,
+                      unsigned mode)
 {
-        struct join_undo_entry *here = next_undo_entry(p, path);
+        struct join_undo_entry *here = next_undo_entry(undo, path);
         int error = here ? create_parent_directory(path) : -ENAMETOOLONG;
         bool same = !error && file_has_content(path, bytes, n);
 
@@ -82,21 +83,21 @@ int join_install_file(struct join_undo_log *p, const char *path, const void *byt
                 return error;
         }
         here->created = !same;
-        p->count++;
+        undo->count++;
         return 0;
 }
 
-int join_move_to_backup(struct join_undo_log *p, const char *path)
+int join_move_to_backup(struct join_undo_log *undo, const char *path)
 {
-        struct join_undo_entry *here = next_undo_entry(p, path);
+        struct join_undo_entry *here = next_undo_entry(undo, path);
         int error = !here ? -ENAMETOOLONG : path_exists(path) ? rename_to_backup(here) : 0;
 
-        p->count += !error && here->backup_path[0];
+        undo->count += !error && here->backup_path[0];
         return error;
 }
 
-void join_undo_install(struct join_undo_log *p)
+void join_undo_install(struct join_undo_log *undo)
 {
-        while (p->count > 0)
-                undo_file_change(&p->entry[--p->count]);
+        while (undo->count > 0)
+                undo_file_change(&undo->entry[--undo->count]);
 }

@@ -20,11 +20,12 @@ struct join_undo_log {
         } entry[JOIN_UNDO_ENTRIES_MAX];
 };
 
-/* Installs a file, and records the change in `p`. Returns 0 or a negative errno; on failure, the file is
+/* Installs a file, and records the change in `undo`. Returns 0 or a negative errno; on failure, the file is
  * unchanged. */
-int join_install_file(struct join_undo_log *p, const char *path, const void *bytes, size_t n, unsigned mode);
+int join_install_file(struct join_undo_log *undo, const char *path, const void *bytes, size_t n,
+                      unsigned mode);
 /* Moves the file at `path` away to its backup name, and installs nothing in its place. A missing file is not
  * an error. Returns 0 or a negative errno. */
-int join_move_to_backup(struct join_undo_log *p, const char *path);
-/* Undoes all changes that `p` records, in reverse order. */
-void join_undo_install(struct join_undo_log *p);
+int join_move_to_backup(struct join_undo_log *undo, const char *path);
+/* Undoes all changes that `undo` records, in reverse order. */
+void join_undo_install(struct join_undo_log *undo);

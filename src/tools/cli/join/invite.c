@@ -36,9 +36,9 @@
 /* Returns true if the cluster has ever had a leader, which means that it has already been started. A node
  * that joins such a cluster must not run `haven init`, but waits until the other nodes accept it as a
  * voter. */
-static bool invite_is_cluster_started(const struct invitation *v)
+static bool invite_is_cluster_started(const struct invitation *invite)
 {
-        json_t *answer = cli_request_quietly(v->socket, "status");
+        json_t *answer = cli_request_quietly(invite->socket, "status");
         const char *leader = json_string_value(json_object_get(json_object_get(answer, "view"), "leader"));
         bool led = leader && leader[0];
         char text[STATE_ERROR_SIZE];
@@ -73,27 +73,27 @@ static void make_relative_name(const char *first, const char *path, char name[st
         text_copy(name, PATH_SIZE, strncmp(first, path, n) == 0 ? path + n : path);
 }
 
-/* Adds the main configuration file and all files that it includes to `p`, the bundle for the joining node.
+/* Adds the main configuration file and all files that it includes to `bundle`, the bundle for the joining node.
  * Returns false if a file cannot be read. */
-static bool add_config_files(const struct invitation *v, struct join_bundle *p)
+static bool add_config_files(const struct invitation *invite, struct join_bundle *bundle)
 {
         struct config_tree t;
         bool good = true;
 
         config_tree_init(&t, "root");
-        config_tree_parse_file(&t, v->path);
+        config_tree_parse_file(&t, invite->path);
         for (size_t i = 0; i < t.file_count && good; i++) {
-                struct join_file *f = &p->file[p->file_count];
+                struct join_file *f = &bundle->file[bundle->file_count];
                 f->bytes = read_whole_file(t.file[i], &f->size, &f->mode);
                 if (i > 0)
-                        make_relative_name(v->path, t.file[i], f->path);
+                        make_relative_name(invite->path, t.file[i], f->path);
                 good = f->bytes != NULL;
-                p->file_count += good;
+                bundle->file_count += good;
         }
-        if (good && v->text) {
-                free((void *)p->file[0].bytes);
-                p->file[0].bytes = (const uint8_t *)config_xstrdup(v->text);
-                p->file[0].size = strlen(v->text);
+        if (good && invite->text) {
+                free((void *)bundle->file[0].bytes);
+                bundle->file[0].bytes = (const uint8_t *)config_xstrdup(invite->text);
+                bundle->file[0].size = strlen(invite->text);
         }
         config_tree_destroy(&t);
         return good;
@@ -101,23 +101,23 @@ static bool add_config_files(const struct invitation *v, struct join_bundle *p)
 
 /* Returns the encoded join bundle (the cluster key and the configuration files; see bundle.h) for `node`. The
  * caller frees it. Returns NULL if a file cannot be read or the bundle is too large. */
-static uint8_t *invite_build_bundle(const struct invitation *v, int node, size_t *ret_n)
+static uint8_t *invite_build_bundle(const struct invitation *invite, int node, size_t *ret_n)
 {
-        const struct config *c = v->config;
-        struct join_bundle p = {.cluster_started = invite_is_cluster_started(v)};
+        const struct config *c = invite->config;
+        struct join_bundle bundle = {.cluster_started = invite_is_cluster_started(invite)};
         uint8_t *bytes = NULL;
 
-        text_copy(p.cluster, sizeof(p.cluster), c->cluster);
-        text_copy(p.inviter, sizeof(p.inviter), c->node[v->self].name);
-        text_copy(p.node, sizeof(p.node), c->node[node].name);
-        p.key.bytes = read_whole_file(c->key_path, &p.key.size, &p.key.mode);
-        if (add_config_files(v, &p) && p.key.bytes)
-                bytes = join_bundle_encode(&p, ret_n);
-        for (size_t i = 0; i < p.file_count; i++)
-                free((void *)p.file[i].bytes);
-        if (p.key.bytes)
-                sodium_memzero((void *)p.key.bytes, p.key.size);
-        free((void *)p.key.bytes);
+        text_copy(bundle.cluster, sizeof(bundle.cluster), c->cluster);
+        text_copy(bundle.inviter, sizeof(bundle.inviter), c->node[invite->self].name);
+        text_copy(bundle.node, sizeof(bundle.node), c->node[node].name);
+        bundle.key.bytes = read_whole_file(c->key_path, &bundle.key.size, &bundle.key.mode);
+        if (add_config_files(invite, &bundle) && bundle.key.bytes)
+                bytes = join_bundle_encode(&bundle, ret_n);
+        for (size_t i = 0; i < bundle.file_count; i++)
+                free((void *)bundle.file[i].bytes);
+        if (bundle.key.bytes)
+                sodium_memzero((void *)bundle.key.bytes, bundle.key.size);
+        free((void *)bundle.key.bytes);
         return bytes;
 }
 
@@ -128,18 +128,18 @@ static uint8_t *invite_build_bundle(const struct invitation *v, int node, size_t
 
 /* Answers a join request `asks`, which has the form "HOST ADDRESS". Sends either the cluster key and the
  * configuration, or a refusal. Returns the index of the admitted node, or -1. */
-static int answer_join_request(const struct invitation *v, int fd, char *asks)
+static int answer_join_request(const struct invitation *invite, int fd, char *asks)
 {
         const char *host = text_sanitize(strsep(&asks, " "));
         char why[640];
         size_t n = 0;
 
-        int node = invite_authorize_host(v, host, why, sizeof(why));
-        uint8_t *bytes = node < 0 ? NULL : invite_build_bundle(v, node, &n);
+        int node = invite_authorize_host(invite, host, why, sizeof(why));
+        uint8_t *bytes = node < 0 ? NULL : invite_build_bundle(invite, node, &n);
         if (node >= 0 && !bytes)
                 snprintf(why, sizeof(why),
                          "%s can no longer read its configuration; run 'haven check' on that node",
-                         v->config->node[v->self].name);
+                         invite->config->node[invite->self].name);
         if (!bytes) {
                 printf("%s sent the correct join token, but cannot join the cluster: %s\n", host, why);
                 join_ipc_send_text(fd, JOIN_MSG_REFUSED, why);
@@ -155,35 +155,35 @@ static int answer_join_request(const struct invitation *v, int fd, char *asks)
 
 /* Writes the configuration with the new node. Fails without writing if the file has changed since the
  * invitation was made. */
-static bool write_updated_config(const struct invitation *v)
+static bool write_updated_config(const struct invitation *invite)
 {
         char path[PATH_MAX], why[SOURCE_REASON_SIZE];
-        char *now = config_source_read_file(v->path, why);
-        bool same = now && strcmp(now, v->old_text) == 0;
+        char *now = config_source_read_file(invite->path, why);
+        bool same = now && strcmp(now, invite->old_text) == 0;
         struct stat st;
 
         free(now);
         if (!same)
                 return false;
         /* Follow symbolic links, and keep the file's owner and mode. */
-        if (!realpath(v->path, path) || stat(path, &st) == -1 ||
-            file_replace(path, v->text, strlen(v->text), st.st_mode & 07777) != 0)
+        if (!realpath(invite->path, path) || stat(path, &st) == -1 ||
+            file_replace(path, invite->text, strlen(invite->text), st.st_mode & 07777) != 0)
                 return false;
         return chown(path, st.st_uid, st.st_gid) == 0;
 }
 
 /* Puts the new configuration into effect. Returns false if havend is not running on this machine. Sets
  * *ret_everywhere if the other nodes have also received the configuration. */
-static bool activate_new_config(const struct invitation *v, bool *ret_everywhere)
+static bool activate_new_config(const struct invitation *invite, bool *ret_everywhere)
 {
-        const char *socket = v->socket;
+        const char *socket = invite->socket;
         json_t *status = cli_request_quietly(socket, "status"), *reloaded = NULL;
 
         if (!status)
                 return false;
         json_decref(status);
-        *ret_everywhere = v->config->node_count > 2 && v->config->apply == APPLY_YES &&
-                          cli_apply_config_file(socket, v->path);
+        *ret_everywhere = invite->config->node_count > 2 && invite->config->apply == APPLY_YES &&
+                          cli_apply_config_file(socket, invite->path);
         if (*ret_everywhere)
                 return true;
         if (cli_request(socket, json_pack("{s:s}", "command", "reload"), CLI_COMMAND_TIMEOUT_S, &reloaded) ==
@@ -194,35 +194,37 @@ static bool activate_new_config(const struct invitation *v, bool *ret_everywhere
 }
 
 /* Prints what the operator must do on the other existing nodes, which may not know the new node yet. */
-static void print_peer_update_instructions(const struct invitation *v, int node, bool runs, bool everywhere)
+static void print_peer_update_instructions(const struct invitation *invite, int node, bool runs,
+                                           bool everywhere)
 {
-        const struct config *c = v->config;
+        const struct config *c = invite->config;
 
         for (int i = 0; i < (int)c->node_count; i++)
-                if (i != v->self && i != node && !everywhere)
+                if (i != invite->self && i != node && !everywhere)
                         printf("%s also needs the new configuration: scp -p %s %s:%s && ssh %s %s\n",
-                               c->node[i].name, v->path, c->node[i].name, v->path, c->node[i].name,
+                               c->node[i].name, invite->path, c->node[i].name, invite->path, c->node[i].name,
                                runs ? "haven reload" : "'haven reload || systemctl start havend'");
         printf("if you use 'haven firewall', load its rules again on each node so that they include "
                "the new node: haven firewall | nft -f -\n");
 }
 
-static enum cli_status complete_join(const struct invitation *v, int node)
+static enum cli_status complete_join(const struct invitation *invite, int node)
 {
-        const char *name = v->config->node[node].name;
-        bool led = invite_is_cluster_started(v), runs = true, everywhere = false;
+        const char *name = invite->config->node[node].name;
+        bool led = invite_is_cluster_started(invite), runs = true, everywhere = false;
 
         printf("%s has received the configuration and the key%s\n", name,
-               v->text || v->config->node_count < 3 ? ""
-                                                    : "; run 'haven invite' again for each remaining node");
-        if (v->text && !write_updated_config(v))
+               invite->text || invite->config->node_count < 3
+                       ? ""
+                       : "; run 'haven invite' again for each remaining node");
+        if (invite->text && !write_updated_config(invite))
                 return cli_fail(
                         "%s was modified in the meantime or is not writable, so the new node was not added to it. Copy the section 'node %s' into that file from the configuration on %s, then run 'haven reload'",
-                        v->path, name, name);
-        if (v->text) {
-                printf("added node %s to %s\n", name, v->path);
-                runs = activate_new_config(v, &everywhere);
-                print_peer_update_instructions(v, node, runs, everywhere);
+                        invite->path, name, name);
+        if (invite->text) {
+                printf("added node %s to %s\n", name, invite->path);
+                runs = activate_new_config(invite, &everywhere);
+                print_peer_update_instructions(invite, node, runs, everywhere);
         }
         if (!runs || !led)
                 join_print_next_steps(!join_has_persistent_state());
@@ -231,7 +233,7 @@ static enum cli_status complete_join(const struct invitation *v, int node)
 
 /* --- waiting --- */
 
-static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
+static enum cli_status wait_for_joining_node(const struct invitation *invite, int fd)
 {
         enum cli_status status = CLI_FAILED;
         char duration[DURATION_TEXT_SIZE];
@@ -250,9 +252,9 @@ static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
                                 "haven: rejected a wrong token from %s; the new server must use the token in the 'haven join' command shown above\n",
                                 text);
                 else if (m.type == JOIN_MSG_REQUEST)
-                        node = answer_join_request(v, fd, text);
+                        node = answer_join_request(invite, fd, text);
                 else if (m.type == JOIN_MSG_INSTALL_RESULT && node >= 0 && !text[0])
-                        status = complete_join(v, node);
+                        status = complete_join(invite, node);
                 else if (m.type == JOIN_MSG_INSTALL_RESULT)
                         cli_fail(
                                 "the new server could not join: %s; for details, see the output of 'haven join' on that server",
@@ -265,7 +267,7 @@ static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
                 else if (m.type == JOIN_MSG_EXPIRED)
                         cli_fail(
                                 "the invitation has expired: no server joined within %s; run 'haven invite' again for a new token",
-                                duration_format(v->lifetime, duration));
+                                duration_format(invite->lifetime, duration));
                 else
                         cli_fail(
                                 "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
@@ -276,9 +278,9 @@ static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
 /* Opens the listening socket, bound to this node's first address only. The TCP port has the same number as
  * the UDP port of the heartbeats; if that port is unavailable, any free port is used. On failure, prints the
  * reason and returns false. */
-static bool open_listener(struct invitation *v)
+static bool open_listener(struct invitation *invite)
 {
-        const struct config_node *self = &v->config->node[v->self];
+        const struct config_node *self = &invite->config->node[invite->self];
         struct sockaddr_storage address;
         char text[IP_TEXT_SIZE];
         socklen_t size;
@@ -287,21 +289,21 @@ static bool open_listener(struct invitation *v)
         if (self->address_count == 0) {
                 cli_fail("node %s has no IP address in %s; copy the configuration and the key to the new "
                          "server manually",
-                         self->name, v->path);
+                         self->name, invite->path);
                 return false;
         }
         const struct ip *own = config_node_local_ip(self);
-        v->listen_fd = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        invite->listen_fd = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         /* Errors are ignored here, because bind() below then fails too and is checked. */
-        vrf_bind(v->listen_fd, vrf_for_local_address(own));
-        setsockopt(v->listen_fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-        for (uint16_t port = v->config->port;; port = 0) {
+        vrf_bind(invite->listen_fd, vrf_for_local_address(own));
+        setsockopt(invite->listen_fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
+        for (uint16_t port = invite->config->port;; port = 0) {
                 size = ip_to_sockaddr(own, port, &address);
-                error = bind(v->listen_fd, (struct sockaddr *)&address, size) == -1 ? errno : 0;
+                error = bind(invite->listen_fd, (struct sockaddr *)&address, size) == -1 ? errno : 0;
                 if (port == 0 || (error != EADDRINUSE && error != EACCES))
                         break;
         }
-        if (!error && listen(v->listen_fd, 8) == -1)
+        if (!error && listen(invite->listen_fd, 8) == -1)
                 error = errno;
         if (error) {
                 cli_fail(
@@ -310,68 +312,68 @@ static bool open_listener(struct invitation *v)
                 return false;
         }
         struct ip ip;
-        getsockname(v->listen_fd, (struct sockaddr *)&address, &size);
+        getsockname(invite->listen_fd, (struct sockaddr *)&address, &size);
         uint16_t port = ip_from_sockaddr((struct sockaddr *)&address, &ip);
         if (port == HAVEN_PORT)
-                snprintf(v->address, sizeof(v->address), "%s", self->address_text[0]);
+                snprintf(invite->address, sizeof(invite->address), "%s", self->address_text[0]);
         else if (ip.family == AF_INET6) /* Quoted, because some shells expand brackets. */
-                snprintf(v->address, sizeof(v->address), "'[%s]:%u'", self->address_text[0], port);
+                snprintf(invite->address, sizeof(invite->address), "'[%s]:%u'", self->address_text[0], port);
         else
-                snprintf(v->address, sizeof(v->address), "%s:%u", self->address_text[0], port);
+                snprintf(invite->address, sizeof(invite->address), "%s:%u", self->address_text[0], port);
         return true;
 }
 
-static void print_join_command(const struct invitation *v, const char *word)
+static void print_join_command(const struct invitation *invite, const char *word)
 {
-        const struct config *c = v->config;
+        const struct config *c = invite->config;
         const char *before = "";
         char duration[DURATION_TEXT_SIZE];
 
         for (int i = 0; i < (int)c->node_count; i++)
-                if (i != v->self && (v->invited_node < 0 || i == v->invited_node)) {
+                if (i != invite->self && (invite->invited_node < 0 || i == invite->invited_node)) {
                         printf("%s%s", before, c->node[i].name);
                         before = " or ";
                 }
         printf(" can join cluster %s once within %s. Run this command on the new server:\n\n"
                "    haven join %s %s\n\n"
                "Waiting for the server to join. Press Ctrl-C to cancel the invitation.\n",
-               c->cluster, duration_format(v->lifetime, duration), v->address, word);
-        cli_result_print_progress(json_pack("{s:s, s:s}", "address", v->address, "token", word));
+               c->cluster, duration_format(invite->lifetime, duration), invite->address, word);
+        cli_result_print_progress(json_pack("{s:s, s:s}", "address", invite->address, "token", word));
 }
 
-static enum cli_status run_invitation(struct invitation *v)
+static enum cli_status run_invitation(struct invitation *invite)
 {
         char duration[24], word[JOIN_TOKEN_SIZE];
         char *argv[] = {"haven-join", "listen", duration, NULL};
         pid_t pid;
 
-        if (!open_listener(v))
+        if (!open_listener(invite))
                 return CLI_FAILED;
-        snprintf(duration, sizeof(duration), "%" PRId64 "us", v->lifetime.us);
-        int fd = join_start_helper(argv, v->listen_fd, &pid);
-        close(v->listen_fd);
+        snprintf(duration, sizeof(duration), "%" PRId64 "us", invite->lifetime.us);
+        int fd = join_start_helper(argv, invite->listen_fd, &pid);
+        close(invite->listen_fd);
         if (fd < 0)
                 return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
                                 strerror(-fd));
         join_token_generate(word);
         join_ipc_send_text(fd, JOIN_MSG_TOKEN, word);
-        print_join_command(v, word);
+        print_join_command(invite, word);
         sodium_memzero(word, sizeof(word));
-        enum cli_status status = wait_for_joining_node(v, fd);
+        enum cli_status status = wait_for_joining_node(invite, fd);
         join_stop_helper(fd, pid);
         return status;
 }
 
 /* Checks that the cluster key exists. On the first node of a new cluster, creates a missing key as `haven
  * keygen` does. */
-static bool ensure_cluster_key(const struct invitation *v)
+static bool ensure_cluster_key(const struct invitation *invite)
 {
-        const struct config *c = v->config;
+        const struct config *c = invite->config;
         char why[KEY_ERROR_SIZE];
         struct keyring keys = {.count = 1};
 
         int error = key_load(c->key_path, &keys, why);
-        if (error == -ENOENT && !invite_is_cluster_started(v)) {
+        if (error == -ENOENT && !invite_is_cluster_started(invite)) {
                 keys.count = 1;
                 key_generate(1, &keys.key[0]);
                 error = key_save(c->key_path, &keys);
@@ -390,27 +392,27 @@ static bool ensure_cluster_key(const struct invitation *v)
 enum cli_status command_invite(const struct command *command, const struct arguments *a)
 {
         const char *within = a->value[OPTION_WITHIN];
-        struct invitation v = {.socket = a->socket,
-                               .path = cli_default_config_path(),
-                               .invited_node = -1,
-                               .lifetime = INVITE_LIFETIME_DEFAULT};
+        struct invitation invite = {.socket = a->socket,
+                                    .path = cli_default_config_path(),
+                                    .invited_node = -1,
+                                    .lifetime = INVITE_LIFETIME_DEFAULT};
         enum cli_status status = CLI_FAILED;
         char self[NAME_SIZE];
 
-        if (within && (span_parse(within, &v.lifetime) != 0 || v.lifetime.us < span_s(1).us ||
-                       v.lifetime.us > INVITE_LIFETIME_MAX.us))
+        if (within && (span_parse(within, &invite.lifetime) != 0 || invite.lifetime.us < span_s(1).us ||
+                       invite.lifetime.us > INVITE_LIFETIME_MAX.us))
                 return command_usage_error(
                         command, "--within: '%s' is not a duration between 1s and 1h, such as 30m", within);
-        v.config = cli_load_config_file(NULL);
-        if (!v.config || sodium_init() == -1)
+        invite.config = cli_load_config_file(NULL);
+        if (!invite.config || sodium_init() == -1)
                 return CLI_FAILED;
-        if (cli_get_local_node_name(a, v.config, self) && invite_select_node(&v, a, self) &&
-            ensure_cluster_key(&v)) {
-                v.self = config_find_node(v.config, self);
-                status = cli_result_mark_changed_if_ok(run_invitation(&v));
+        if (cli_get_local_node_name(a, invite.config, self) && invite_select_node(&invite, a, self) &&
+            ensure_cluster_key(&invite)) {
+                invite.self = config_find_node(invite.config, self);
+                status = cli_result_mark_changed_if_ok(run_invitation(&invite));
         }
-        config_free(v.config);
-        free(v.old_text);
-        free(v.text);
+        config_free(invite.config);
+        free(invite.old_text);
+        free(invite.text);
         return status;
 }

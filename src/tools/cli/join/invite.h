@@ -24,7 +24,7 @@ struct invitation {
 /* --- admission.c --- */
 /* Selects the invited node from the command's arguments. `self` is this node's name. On failure, prints the
  * reason and returns false. */
-bool invite_select_node(struct invitation *v, const struct arguments *a, const char *self);
+bool invite_select_node(struct invitation *invite, const struct arguments *a, const char *self);
 /* Decides whether the machine with the host name `host` may join. If so, returns the index of its node in
- * `v->config`. Otherwise writes the reason to `why` and returns -1. */
-int invite_authorize_host(const struct invitation *v, const char *host, char *why, size_t size);
+ * `invite->config`. Otherwise writes the reason to `why` and returns -1. */
+int invite_authorize_host(const struct invitation *invite, const char *host, char *why, size_t size);

@@ -93,89 +93,89 @@ struct install_context {
         char error[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
 };
 
-static bool set_install_error(struct install_context *t, const char *format, ...)
+static bool set_install_error(struct install_context *install, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 
-static bool set_install_error(struct install_context *t, const char *format, ...)
+static bool set_install_error(struct install_context *install, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(t->error, sizeof(t->error), format, args);
+        vsnprintf(install->error, sizeof(install->error), format, args);
         va_end(args);
         return false;
 }
 
-static bool install_bundle_file(struct install_context *t, const char *path, const struct join_file *f,
+static bool install_bundle_file(struct install_context *install, const char *path, const struct join_file *f,
                                 unsigned mode)
 {
-        int error = join_install_file(&t->undo_log, path, f->bytes, f->size, mode);
+        int error = join_install_file(&install->undo_log, path, f->bytes, f->size, mode);
 
-        return error ? set_install_error(t, "%s: %s", path, strerror(-error)) : true;
+        return error ? set_install_error(install, "%s: %s", path, strerror(-error)) : true;
 }
 
-static bool install_config_files(struct install_context *t)
+static bool install_config_files(struct install_context *install)
 {
         const char *first = cli_default_config_path();
         char path[PATH_SIZE];
 
-        for (size_t i = 0; i < t->bundle->file_count; i++) {
-                const struct join_file *f = &t->bundle->file[i];
+        for (size_t i = 0; i < install->bundle->file_count; i++) {
+                const struct join_file *f = &install->bundle->file[i];
                 if (resolve_local_path(first, f->path, path) < 0)
-                        return set_install_error(t, "%s: %s", f->path, strerror(ENAMETOOLONG));
-                if (!install_bundle_file(t, path, f, 0400 | (f->mode & 0644)))
+                        return set_install_error(install, "%s: %s", f->path, strerror(ENAMETOOLONG));
+                if (!install_bundle_file(install, path, f, 0400 | (f->mode & 0644)))
                         return false;
         }
-        t->config = config_load(first, on_config_error, NULL);
-        if (!t->config)
+        install->config = config_load(first, on_config_error, NULL);
+        if (!install->config)
                 return set_install_error(
-                        t,
+                        install,
                         "haven " HAVEN_VERSION
                         " rejects the received configuration (see the errors above); if %s runs a newer version of haven, install that version on this machine",
-                        t->bundle->inviter);
+                        install->bundle->inviter);
         return true;
 }
 
-static bool install_cluster_key(struct install_context *t)
+static bool install_cluster_key(struct install_context *install)
 {
-        const char *path = t->config->key_path;
-        size_t before = t->undo_log.count;
+        const char *path = install->config->key_path;
+        size_t before = install->undo_log.count;
 
-        if (!install_bundle_file(t, path, &t->bundle->key, 0600))
+        if (!install_bundle_file(install, path, &install->bundle->key, 0600))
                 return false;
-        t->had_same_key = t->undo_log.count > before && !t->undo_log.entry[before].created;
+        install->had_same_key = install->undo_log.count > before && !install->undo_log.entry[before].created;
         return true;
 }
 
 /* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. If the
  * key was different or missing, the state belongs to another cluster, whose votes and alert state would be
  * meaningless in this one. */
-static bool move_old_cluster_state_to_backup(struct install_context *t)
+static bool move_old_cluster_state_to_backup(struct install_context *install)
 {
         static const char *const names[] = {PATH_CLUSTER_STATE, "watch"};
         char path[PATH_SIZE];
 
-        for (size_t i = 0; !t->had_same_key && i < ARRAY_SIZE(names); i++) {
+        for (size_t i = 0; !install->had_same_key && i < ARRAY_SIZE(names); i++) {
                 path_join(CLI_STATE_DIR, names[i], path);
-                int error = join_move_to_backup(&t->undo_log, path);
+                int error = join_move_to_backup(&install->undo_log, path);
                 if (error)
-                        return set_install_error(t, "%s: %s", path, strerror(-error));
+                        return set_install_error(install, "%s: %s", path, strerror(-error));
         }
         return true;
 }
 
-static bool check_installed_config(struct install_context *t)
+static bool check_installed_config(struct install_context *install)
 {
         fflush(stdout);
         return command_check(command_find("check"), &(struct arguments){0}) == CLI_OK ||
                set_install_error(
-                       t,
+                       install,
                        "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
 }
 
-static void print_services_not_to_enable(const struct install_context *t)
+static void print_services_not_to_enable(const struct install_context *install)
 {
-        const struct config *c = t->config;
+        const struct config *c = install->config;
         const char *before = "services that only haven may start (do not enable them in systemd): ";
 
         for (size_t g = 0; g < c->group_count; g++)
@@ -190,30 +190,30 @@ static void print_services_not_to_enable(const struct install_context *t)
 
 static enum cli_status install_bundle(const struct join_message *m, int fd)
 {
-        struct join_bundle p;
-        struct install_context t = {.bundle = &p};
+        struct join_bundle bundle;
+        struct install_context install = {.bundle = &bundle};
 
-        if (join_bundle_decode(m->bytes, m->size, &p) != 0)
+        if (join_bundle_decode(m->bytes, m->size, &bundle) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
-        bool good = install_config_files(&t) && install_cluster_key(&t) &&
-                    move_old_cluster_state_to_backup(&t) && check_installed_config(&t);
+        bool good = install_config_files(&install) && install_cluster_key(&install) &&
+                    move_old_cluster_state_to_backup(&install) && check_installed_config(&install);
         if (!good)
-                join_undo_install(&t.undo_log);
-        join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, t.error);
+                join_undo_install(&install.undo_log);
+        join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, install.error);
         if (!good) {
-                config_free(t.config);
-                return cli_fail("cannot join, and nothing was changed on this machine: %s", t.error);
+                config_free(install.config);
+                return cli_fail("cannot join, and nothing was changed on this machine: %s", install.error);
         }
         cli_result_mark_changed();
-        printf("this machine is now node %s of cluster %s\n", p.node, p.cluster);
-        for (size_t i = 0; i < t.undo_log.count; i++)
-                if (t.undo_log.entry[i].backup_path[0])
-                        printf("the previous %s was saved as %s\n", t.undo_log.entry[i].path,
-                               t.undo_log.entry[i].backup_path);
-        print_services_not_to_enable(&t);
-        join_print_next_steps(!p.cluster_started && !join_has_persistent_state());
-        config_free(t.config);
+        printf("this machine is now node %s of cluster %s\n", bundle.node, bundle.cluster);
+        for (size_t i = 0; i < install.undo_log.count; i++)
+                if (install.undo_log.entry[i].backup_path[0])
+                        printf("the previous %s was saved as %s\n", install.undo_log.entry[i].path,
+                               install.undo_log.entry[i].backup_path);
+        print_services_not_to_enable(&install);
+        join_print_next_steps(!bundle.cluster_started && !join_has_persistent_state());
+        config_free(install.config);
         return CLI_OK;
 }
 

@@ -22,11 +22,11 @@ static bool has_receiver(const struct config_resource *r, const char *name)
 static void print_receiver_settings(const struct config_resource *r)
 {
         struct setting_target from = {.object = (void *)r};
-        const struct config_setting *w;
+        const struct config_setting *setting;
 
-        for (size_t i = 0; (w = schema_next_setting("mirror", NULL, &i));) {
-                const char *name = config_receiver_setting_name(w);
-                char *text = name ? config_format_setting(w, &from) : NULL;
+        for (size_t i = 0; (setting = schema_next_setting("mirror", NULL, &i));) {
+                const char *name = config_receiver_setting_name(setting);
+                char *text = name ? config_format_setting(setting, &from) : NULL;
                 if (text && text[0] && strcmp(text, "{}") != 0)
                         printf("    %s = %s\n", name, text);
                 free(text);

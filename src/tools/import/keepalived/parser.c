@@ -31,7 +31,7 @@ struct ka_parser {
         size_t word_size;
 };
 
-static void parse_file(struct ka_parser *r, const char *path);
+static void parse_file(struct ka_parser *parser, const char *path);
 
 /* Returns the start of a comment outside quotes, or the end of the line if there is none. */
 static char *find_comment(char *line)
@@ -52,14 +52,14 @@ static char *find_comment(char *line)
 }
 
 /* Writes `text` with the parameters "$NAME" and "${NAME}" replaced, recursively. */
-static void write_expanded_text(struct ka_parser *r, const char *text, int depth, FILE *to)
+static void write_expanded_text(struct ka_parser *parser, const char *text, int depth, FILE *to)
 {
-        while (*text && r->expanded < EXPANDED_SIZE_MAX) {
+        while (*text && parser->expanded < EXPANDED_SIZE_MAX) {
                 bool braced = text[0] == '$' && text[1] == '{';
                 const char *name = text + 1 + braced, *value = NULL;
                 size_t n = text[0] == '$' ? 0 : strcspn(text, "$");
                 if (n) {
-                        r->expanded += n;
+                        parser->expanded += n;
                         fwrite(text, 1, n, to);
                         text += n;
                         continue;
@@ -67,38 +67,40 @@ static void write_expanded_text(struct ka_parser *r, const char *text, int depth
                 while (isalnum((unsigned char)name[n]) || name[n] == '_')
                         n++;
                 if (n && depth < EXPAND_DEPTH_MAX && (!braced || name[n] == '}'))
-                        value = arena_map_get(&r->parameters, arena_strndup(&r->im->arena, name, n));
+                        value = arena_map_get(&parser->parameters,
+                                              arena_strndup(&parser->im->arena, name, n));
                 if (value)
-                        write_expanded_text(r, value, depth + 1, to);
+                        write_expanded_text(parser, value, depth + 1, to);
                 else
                         fputc('$', to);
                 text = value ? name + n + braced : text + 1;
-                r->expanded++;
+                parser->expanded++;
         }
 }
 
-static char *expand_parameters(struct ka_parser *r, char *line, struct input_location at)
+static char *expand_parameters(struct ka_parser *parser, char *line, struct input_location at)
 {
         char *text = NULL;
         size_t size;
 
-        if (!strchr(line, '$') || !r->parameters.count)
+        if (!strchr(line, '$') || !parser->parameters.count)
                 return line;
         FILE *to = open_memstream(&text, &size);
         if (!to)
                 abort();
-        write_expanded_text(r, line, 0, to);
+        write_expanded_text(parser, line, 0, to);
         fclose(to);
-        if (r->expanded >= EXPANDED_SIZE_MAX)
-                import_reject_input(r->im, at, "the file is larger than %d MiB after parameter substitution",
+        if (parser->expanded >= EXPANDED_SIZE_MAX)
+                import_reject_input(parser->im, at,
+                                    "the file is larger than %d MiB after parameter substitution",
                                     EXPANDED_SIZE_MAX >> 20);
-        line = arena_strndup(&r->im->arena, text, size);
+        line = arena_strndup(&parser->im->arena, text, size);
         free(text);
         return line;
 }
 
 /* Handles a definition $NAME=VALUE at the beginning of a line. Returns false for any other line. */
-static bool parse_parameter_definition(struct ka_parser *r, const char *line)
+static bool parse_parameter_definition(struct ka_parser *parser, const char *line)
 {
         size_t n = 1;
 
@@ -108,8 +110,8 @@ static bool parse_parameter_definition(struct ka_parser *r, const char *line)
                 n++;
         if (n == 1 || line[n] != '=')
                 return false;
-        arena_map_put(&r->parameters, arena_strndup(&r->im->arena, line + 1, n - 1),
-                      arena_strndup(&r->im->arena, line + n + 1, strlen(line + n + 1)));
+        arena_map_put(&parser->parameters, arena_strndup(&parser->im->arena, line + 1, n - 1),
+                      arena_strndup(&parser->im->arena, line + n + 1, strlen(line + n + 1)));
         return true;
 }
 
@@ -142,9 +144,9 @@ char keepalived_unescape(const char **at)
 
 /* Returns the next word without its quotes, or NULL at the end of the line. A brace at the start or end of a
  * word is a separate word. */
-static char *next_word(struct ka_parser *r, const char **at, bool *ret_quoted)
+static char *next_word(struct ka_parser *parser, const char **at, bool *ret_quoted)
 {
-        char *to = r->word_buffer, quote = 0;
+        char *to = parser->word_buffer, quote = 0;
         const char *c = *at;
         bool has_brace = false;
 
@@ -157,11 +159,11 @@ static char *next_word(struct ka_parser *r, const char **at, bool *ret_quoted)
         if (template) {
                 *at = template + 2;
                 *ret_quoted = true;
-                return arena_strndup(&r->im->arena, c, (size_t)(*at - c));
+                return arena_strndup(&parser->im->arena, c, (size_t)(*at - c));
         }
         if (*c == '{' || *c == '}') {
                 *at = c + 1;
-                return arena_strndup(&r->im->arena, c, 1);
+                return arena_strndup(&parser->im->arena, c, 1);
         }
         for (; *c && (quote || !isspace((unsigned char)*c)); c++) {
                 bool at_edge = !quote && (!c[1] || isspace((unsigned char)c[1]));
@@ -180,36 +182,38 @@ static char *next_word(struct ka_parser *r, const char **at, bool *ret_quoted)
         if (c == *at + strspn(*at, " \t\f\v\r") && !*c)
                 return NULL;
         *at = c;
-        return arena_strndup(&r->im->arena, r->word_buffer, (size_t)(to - r->word_buffer));
+        return arena_strndup(&parser->im->arena, parser->word_buffer, (size_t)(to - parser->word_buffer));
 }
 
 /* Returns true if it is harmless that an include matches no file. That is the case for a wildcard pattern
  * whose directory exists. In any other case, a file that the configuration needs is missing on this
  * machine. */
-static bool is_optional_include(struct ka_parser *r, const char *pattern)
+static bool is_optional_include(struct ka_parser *parser, const char *pattern)
 {
         const char *slash = strrchr(pattern, '/'), *file = slash ? slash + 1 : pattern;
 
         return strpbrk(file, "*?[") &&
                (!slash ||
-                access(arena_strndup(&r->im->arena, pattern, (size_t)(slash - pattern)), F_OK) == 0);
+                access(arena_strndup(&parser->im->arena, pattern, (size_t)(slash - pattern)), F_OK) == 0);
 }
 
-static void process_include(struct ka_parser *r, const struct directive *d, struct input_location at)
+static void process_include(struct ka_parser *parser, const struct directive *d, struct input_location at)
 {
         const char *pattern = directive_word(d, 1), *slash = strrchr(at.file, '/');
         glob_t found;
 
         if (pattern[0] != '/' && slash)
-                pattern = arena_format(&r->im->arena, "%.*s/%s", (int)(slash - at.file), at.file, pattern);
-        if (r->include_depth >= INCLUDE_DEPTH_MAX) {
-                import_reject_input(r->im, at, "includes are nested more than %d levels deep",
+                pattern =
+                        arena_format(&parser->im->arena, "%.*s/%s", (int)(slash - at.file), at.file, pattern);
+        if (parser->include_depth >= INCLUDE_DEPTH_MAX) {
+                import_reject_input(parser->im, at, "includes are nested more than %d levels deep",
                                     INCLUDE_DEPTH_MAX);
                 return;
         }
         if (glob(pattern, GLOB_BRACE, NULL, &found) != 0) {
                 import_add_remark(
-                        r->im, is_optional_include(r, pattern) ? REMARK_NOT_IMPORTED : REMARK_NEEDS_EDIT, at,
+                        parser->im,
+                        is_optional_include(parser, pattern) ? REMARK_NOT_IMPORTED : REMARK_NEEDS_EDIT, at,
                         NULL,
                         "%.40s %.200s: no such file on this machine; copy the included file from the "
                         "keepalived node to this machine and repeat the import",
@@ -221,64 +225,66 @@ static void process_include(struct ka_parser *r, const struct directive *d, stru
          * a copy from another node, whereas the included file is this machine's own. */
         if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0)
                 import_add_remark(
-                        r->im, REMARK_CHANGED, at, NULL,
+                        parser->im, REMARK_CHANGED, at, NULL,
                         "%.40s %.200s was read from this machine; verify that the included files are the same "
                         "as those on the keepalived node",
                         directive_word(d, 0), pattern);
-        r->include_depth++;
-        for (size_t i = 0; i < found.gl_pathc && !r->im->failed; i++)
-                parse_file(r, arena_strndup(&r->im->arena, found.gl_pathv[i], strlen(found.gl_pathv[i])));
-        r->include_depth--;
+        parser->include_depth++;
+        for (size_t i = 0; i < found.gl_pathc && !parser->im->failed; i++)
+                parse_file(parser,
+                           arena_strndup(&parser->im->arena, found.gl_pathv[i], strlen(found.gl_pathv[i])));
+        parser->include_depth--;
         globfree(&found);
 }
 
-static void open_block(struct ka_parser *r, struct directive *d, struct input_location at)
+static void open_block(struct ka_parser *parser, struct directive *d, struct input_location at)
 {
-        if (r->depth >= BLOCK_DEPTH_MAX) {
-                import_reject_input(r->im, at, "blocks are nested more than %d levels deep", BLOCK_DEPTH_MAX);
+        if (parser->depth >= BLOCK_DEPTH_MAX) {
+                import_reject_input(parser->im, at, "blocks are nested more than %d levels deep",
+                                    BLOCK_DEPTH_MAX);
                 return;
         }
         if (!d) { /* A brace on its own line belongs to the previous line. */
-                d = r->current_block->last;
+                d = parser->current_block->last;
                 if (!d || d->is_block)
-                        d = directive_new(r->im, r->current_block, at, 0, NULL);
+                        d = directive_new(parser->im, parser->current_block, at, 0, NULL);
         }
         d->is_block = true;
-        r->current_block = d;
-        r->depth++;
+        parser->current_block = d;
+        parser->depth++;
 }
 
-static void close_block(struct ka_parser *r, struct input_location at)
+static void close_block(struct ka_parser *parser, struct input_location at)
 {
-        if (r->current_block->parent) {
-                r->current_block = r->current_block->parent;
-                r->depth--;
+        if (parser->current_block->parent) {
+                parser->current_block = parser->current_block->parent;
+                parser->depth--;
         } else {
-                import_add_remark(r->im, REMARK_NOT_IMPORTED, at, NULL, "unmatched closing brace");
+                import_add_remark(parser->im, REMARK_NOT_IMPORTED, at, NULL, "unmatched closing brace");
         }
 }
 
-static struct directive *add_directive(struct ka_parser *r, struct input_location at, size_t count)
+static struct directive *add_directive(struct ka_parser *parser, struct input_location at, size_t count)
 {
-        const char **copy = arena_alloc(&r->im->arena, count * sizeof(*copy));
+        const char **copy = arena_alloc(&parser->im->arena, count * sizeof(*copy));
 
-        memcpy(copy, r->word, count * sizeof(*copy));
-        struct directive *d = directive_new(r->im, r->current_block, at, count, copy);
-        d->comment = directive_take_comments(&r->comment);
+        memcpy(copy, parser->word, count * sizeof(*copy));
+        struct directive *d = directive_new(parser->im, parser->current_block, at, count, copy);
+        d->comment = directive_take_comments(&parser->comment);
         return d;
 }
 
 /* Enlarges the buffers for the words of a line of `size` bytes. */
-static void grow_word_buffers(struct ka_parser *r, size_t size)
+static void grow_word_buffers(struct ka_parser *parser, size_t size)
 {
-        if (size + 1 <= r->word_buffer_size)
+        if (size + 1 <= parser->word_buffer_size)
                 return;
-        r->word_buffer_size = 2 * size + 256;
-        r->word_buffer = config_xreallocarray(r->word_buffer, r->word_buffer_size, 1);
-        r->word = config_xreallocarray(r->word, r->word_buffer_size, sizeof(*r->word));
+        parser->word_buffer_size = 2 * size + 256;
+        parser->word_buffer = config_xreallocarray(parser->word_buffer, parser->word_buffer_size, 1);
+        parser->word = config_xreallocarray(parser->word, parser->word_buffer_size, sizeof(*parser->word));
 }
 
-static void parse_directives(struct ka_parser *r, const char *line, struct input_location at,
+static void parse_directives(struct ka_parser *parser, const char *line, struct input_location at,
                              const char *inline_comment)
 {
         struct directive *d = NULL;
@@ -286,33 +292,33 @@ static void parse_directives(struct ka_parser *r, const char *line, struct input
         size_t count = 0;
         bool quoted;
 
-        grow_word_buffers(r, strlen(line));
-        while ((next = next_word(r, &line, &quoted)) && !r->im->failed) {
+        grow_word_buffers(parser, strlen(line));
+        while ((next = next_word(parser, &line, &quoted)) && !parser->im->failed) {
                 if (quoted || (strcmp(next, "{") != 0 && strcmp(next, "}") != 0)) {
-                        r->word[count++] = next;
+                        parser->word[count++] = next;
                         continue;
                 }
                 if (count)
-                        d = add_directive(r, at, count);
+                        d = add_directive(parser, at, count);
                 if (*next == '{')
-                        open_block(r, count ? d : NULL, at);
+                        open_block(parser, count ? d : NULL, at);
                 else
-                        close_block(r, at);
+                        close_block(parser, at);
                 count = 0;
         }
         if (count)
-                d = add_directive(r, at, count);
+                d = add_directive(parser, at, count);
         if (d)
                 d->inline_comment = inline_comment;
         if (d && !d->is_block && strncmp(directive_word(d, 0), "include", 7) == 0) {
                 d->used = true;
-                process_include(r, d, at);
+                process_include(parser, d, at);
         }
 }
 
 /* Evaluates the conditions "@ID ..." and "@^ID ...". Returns the rest of the line if it applies to this node,
  * or else NULL. */
-static char *apply_node_condition(const struct ka_parser *r, char *line)
+static char *apply_node_condition(const struct ka_parser *parser, char *line)
 {
         if (line[strspn(line, " \t")] != '@')
                 return line;
@@ -320,15 +326,15 @@ static char *apply_node_condition(const struct ka_parser *r, char *line)
         bool other = line[1] == '^';
         char *id = line + 1 + other;
         size_t n = strcspn(id, " \t");
-        bool is_it = strlen(r->id) == n && strncmp(r->id, id, n) == 0;
+        bool is_it = strlen(parser->id) == n && strncmp(parser->id, id, n) == 0;
         return is_it != other ? id + n : NULL;
 }
 
-static void parse_line(struct ka_parser *r, char *line, struct input_location at)
+static void parse_line(struct ka_parser *parser, char *line, struct input_location at)
 {
         char *comment, *inline_comment = NULL;
 
-        if (!(line = apply_node_condition(r, line)))
+        if (!(line = apply_node_condition(parser, line)))
                 return;
         comment = find_comment(line);
         if (*comment) {
@@ -338,62 +344,62 @@ static void parse_line(struct ka_parser *r, char *line, struct input_location at
                        *inline_comment == '!')
                         inline_comment++;
         }
-        if (parse_parameter_definition(r, line))
+        if (parse_parameter_definition(parser, line))
                 return;
         if (line[strspn(line, " \t\f\v")] == '\0') {
                 if (inline_comment)
-                        directive_collect_comment(&r->comment, inline_comment);
+                        directive_collect_comment(&parser->comment, inline_comment);
                 else
                         /* Discard comments that a blank line follows, because they do not describe the next
                          * setting. */
-                        directive_take_comments(&r->comment);
+                        directive_take_comments(&parser->comment);
                 return;
         }
         if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||
             strncmp(line + strspn(line, " \t"), "~LST", 4) == 0) {
                 import_add_remark(
-                        r->im, REMARK_UNSAFE, at, NULL,
+                        parser->im, REMARK_UNSAFE, at, NULL,
                         "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "
                         "define are missing; expand those lines by hand and repeat the import");
                 return;
         }
-        parse_directives(r, expand_parameters(r, line, at), at,
+        parse_directives(parser, expand_parameters(parser, line, at), at,
                          inline_comment && *inline_comment ? inline_comment : NULL);
 }
 
-static void parse_file(struct ka_parser *r, const char *path)
+static void parse_file(struct ka_parser *parser, const char *path)
 {
-        char *text = import_read_file(r->im, path), *next;
+        char *text = import_read_file(parser->im, path), *next;
         struct input_location at = {path, 0};
 
-        if (text && ++r->files > FILES_MAX) {
-                import_reject_input(r->im, at, "more than %d files are included", FILES_MAX);
+        if (text && ++parser->files > FILES_MAX) {
+                import_reject_input(parser->im, at, "more than %d files are included", FILES_MAX);
                 return;
         }
-        for (char *line = text; line && *line && !r->im->failed; line = next) {
+        for (char *line = text; line && *line && !parser->im->failed; line = next) {
                 size_t n = strcspn(line, "\n");
                 at.line++;
                 next = line + n + (line[n] == '\n');
                 line[n] = '\0';
-                parse_line(r, line, at);
+                parse_line(parser, line, at);
         }
-        directive_take_comments(&r->comment);
+        directive_take_comments(&parser->comment);
 }
 
 struct directive *keepalived_parse_config(struct import *im, const char *path, const char *id)
 {
-        struct ka_parser r = {
+        struct ka_parser parser = {
                 .im = im, .id = id, .parameters.arena = &im->arena, .comment.arena = &im->arena};
         struct directive *root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL);
 
-        r.current_block = root;
-        grow_word_buffers(&r, 256);
-        parse_file(&r, path);
-        free(r.word_buffer);
-        free(r.word);
-        if (r.current_block != root && !im->failed)
+        parser.current_block = root;
+        grow_word_buffers(&parser, 256);
+        parse_file(&parser, path);
+        free(parser.word_buffer);
+        free(parser.word);
+        if (parser.current_block != root && !im->failed)
                 import_add_remark(
-                        im, REMARK_CHANGED, r.current_block->location, NULL,
+                        im, REMARK_CHANGED, parser.current_block->location, NULL,
                         "this block has no closing brace; the importer assumes that the block ends at the end "
                         "of the file");
         return im->failed ? NULL : root;

@@ -32,10 +32,10 @@ static bool has_fence_section(const struct audit_context *a, int node, const cha
  * contains it. */
 static bool is_device_stopped(const struct audit_context *a, const struct directive *device)
 {
-        const struct pcm_top_resource *u =
+        const struct pcm_top_resource *top =
                 arena_map_get(&a->importer->top_resource_by_id, element_attribute(device, "id"));
 
-        for (const struct pcm_member *m = u ? u->member : NULL; m; m = m->next) {
+        for (const struct pcm_member *m = top ? top->member : NULL; m; m = m->next) {
                 const char *role =
                         m->element == device ? pcm_meta_attribute(a->importer, m, "target-role") : NULL;
                 if (role)

@@ -142,10 +142,10 @@ static const char *unsupported_colocation_reason(const struct directive *e, doub
 static void add_constraint_edge(struct pcm_importer *p, struct pcm_constraint_edge **list,
                                 struct pcm_top_resource *to)
 {
-        struct pcm_constraint_edge *l = arena_alloc(&p->im->arena, sizeof(*l));
+        struct pcm_constraint_edge *edge = arena_alloc(&p->im->arena, sizeof(*edge));
 
-        *l = (struct pcm_constraint_edge){to, *list};
-        *list = l;
+        *edge = (struct pcm_constraint_edge){to, *list};
+        *list = edge;
 }
 
 static bool is_optional_order(const struct directive *order)
@@ -370,32 +370,32 @@ void pcm_build_constraint_graph(struct pcm_importer *p)
         for_each_constraint(p, record_order_constraint, record_colocation);
 }
 
-static bool leads_only_to(const struct pcm_constraint_edge *edge, const struct pcm_top_resource *u)
+static bool leads_only_to(const struct pcm_constraint_edge *edge, const struct pcm_top_resource *top)
 {
-        while (edge && edge->to == u)
+        while (edge && edge->to == top)
                 edge = edge->next;
         return !edge;
 }
 
-bool pcm_can_merge_addresses(const struct pcm_top_resource *u)
+bool pcm_can_merge_addresses(const struct pcm_top_resource *top)
 {
-        const struct pcm_top_resource *clone = u->stops_after_demotion;
+        const struct pcm_top_resource *clone = top->stops_after_demotion;
         bool follows = false;
 
         if (!clone)
                 return false;
-        for (const struct pcm_member *m = u->member; m; m = m->next)
+        for (const struct pcm_member *m = top->member; m; m = m->next)
                 if (!element_is_address(m->element))
                         return false;
-        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
+        for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary)
                 follows |= c->primary == clone && c->with_promoted && c->score == INFINITY;
-        for (const struct pcm_constraint_edge *l = u->successors; l; l = l->next)
-                if (l->to == clone || !u->prerequisites)
+        for (const struct pcm_constraint_edge *edge = top->successors; edge; edge = edge->next)
+                if (edge->to == clone || !top->prerequisites)
                         return false;
-        return follows && leads_only_to(u->with, clone) && leads_only_to(u->prerequisites, clone) &&
-               !u->everywhere && !u->promotable && !u->disk && !clone->disk &&
-               u->node_count >= clone->node_count && u->unmanaged == clone->unmanaged &&
-               (!u->stopped || clone->stopped);
+        return follows && leads_only_to(top->with, clone) && leads_only_to(top->prerequisites, clone) &&
+               !top->everywhere && !top->promotable && !top->disk && !clone->disk &&
+               top->node_count >= clone->node_count && top->unmanaged == clone->unmanaged &&
+               (!top->stopped || clone->stopped);
 }
 
 void pcm_convert_constraints(struct pcm_importer *p)

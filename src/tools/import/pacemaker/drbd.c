@@ -271,12 +271,12 @@ const char *pcm_canonical_drbd_device(const struct pcm_disk *disk, const char *d
                                                                                                       : NULL;
 }
 
-void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        const struct pcm_disk *disk = u->disk;
+        const struct pcm_disk *disk = top->disk;
         const struct drbd_file_settings *f = &disk->settings;
-        struct import_item *r =
-                import_add_section(p->im, u->item, "drbd", import_unique_name(p->im, "drbd", disk->resource));
+        struct import_item *r = import_add_section(p->im, top->item, "drbd",
+                                                   import_unique_name(p->im, "drbd", disk->resource));
 
         import_set_value(p->im, r, "disk", "%s", f->disk ? f->disk : "DISK");
         if (f->device && strcmp(f->device, "/dev/drbd0") != 0)
@@ -305,41 +305,41 @@ static bool is_ordered_before(struct pcm_importer *p, struct pcm_top_resource *f
                 from->disk
                         ? arena_map_get(&p->top_resource_by_id, element_attribute(from->disk->element, "id"))
                         : NULL;
-        for (const struct pcm_constraint_edge *l = from->successors; l; l = l->next)
-                if (is_ordered_before(p, l->to, goal, depth + 1))
+        for (const struct pcm_constraint_edge *edge = from->successors; edge; edge = edge->next)
+                if (is_ordered_before(p, edge->to, goal, depth + 1))
                         return true;
-        for (const struct pcm_constraint_edge *l = clone && clone != from ? clone->successors : NULL; l;
-             l = l->next)
-                if (is_ordered_before(p, l->to, goal, depth + 1))
+        for (const struct pcm_constraint_edge *edge = clone && clone != from ? clone->successors : NULL; edge;
+             edge = edge->next)
+                if (is_ordered_before(p, edge->to, goal, depth + 1))
                         return true;
         return false;
 }
 
-/* Returns true if the DRBD disk of `clone` can become the first resource of the group of `u`. That must not
- * change the start order: `u` must not start before the clone, and no other resource may start between the
+/* Returns true if the DRBD disk of `clone` can become the first resource of the group of `top`. That must not
+ * change the start order: `top` must not start before the clone, and no other resource may start between the
  * two. The group must also have as many nodes as the clone, and a compatible initial state. */
-static bool can_merge_disk_into(struct pcm_importer *p, struct pcm_top_resource *u,
+static bool can_merge_disk_into(struct pcm_importer *p, struct pcm_top_resource *top,
                                 struct pcm_top_resource *clone)
 {
-        if (!pcm_needs_haven_group(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
-            u->everywhere || u->promotable || element_has_name(u->element, "bundle"))
+        if (!pcm_needs_haven_group(top) || !top->node_count || top->node_count != clone->node_count ||
+            top->disk || top->everywhere || top->promotable || element_has_name(top->element, "bundle"))
                 return false;
-        if (u->unmanaged != clone->unmanaged ||
-            ((u->stopped || u->blocked) && !clone->stopped && !clone->blocked))
-                return false;
-        p->visit_id++;
-        if (is_ordered_before(p, u, clone, 0))
+        if (top->unmanaged != clone->unmanaged ||
+            ((top->stopped || top->blocked) && !clone->stopped && !clone->blocked))
                 return false;
         p->visit_id++;
-        for (const struct pcm_constraint_edge *l = clone->successors; l; l = l->next)
-                if (l->to != u && l->to != clone && is_ordered_before(p, l->to, u, 0))
+        if (is_ordered_before(p, top, clone, 0))
+                return false;
+        p->visit_id++;
+        for (const struct pcm_constraint_edge *edge = clone->successors; edge; edge = edge->next)
+                if (edge->to != top && edge->to != clone && is_ordered_before(p, edge->to, top, 0))
                         return false;
         return true;
 }
 
-static bool uses_disk_device(const struct pcm_top_resource *u, const struct pcm_disk *disk)
+static bool uses_disk_device(const struct pcm_top_resource *top, const struct pcm_disk *disk)
 {
-        for (const struct pcm_member *m = u->member; m; m = m->next)
+        for (const struct pcm_member *m = top->member; m; m = m->next)
                 if (pcm_canonical_drbd_device(disk, element_parameter(m->element, "device")))
                         return true;
         return false;
@@ -350,12 +350,12 @@ static bool uses_disk_device(const struct pcm_top_resource *u, const struct pcm_
 static void merge_drbd_into_colocated_group(struct pcm_importer *p, struct pcm_top_resource *clone,
                                             bool mounted)
 {
-        for (const struct pcm_constraint_edge *l = clone->colocated_dependents; l && !clone->merged_into;
-             l = l->next)
-                if ((!mounted || uses_disk_device(l->to, clone->disk)) &&
-                    can_merge_disk_into(p, l->to, clone)) {
-                        clone->merged_into = l->to;
-                        l->to->disk = clone->disk;
+        for (const struct pcm_constraint_edge *edge = clone->colocated_dependents;
+             edge && !clone->merged_into; edge = edge->next)
+                if ((!mounted || uses_disk_device(edge->to, clone->disk)) &&
+                    can_merge_disk_into(p, edge->to, clone)) {
+                        clone->merged_into = edge->to;
+                        edge->to->disk = clone->disk;
                 }
 }
 
@@ -376,11 +376,12 @@ static struct pcm_disk *load_drbd_disk(struct pcm_importer *p, struct directive 
  * becomes a group of its own. */
 void pcm_assign_drbd_disks(struct pcm_importer *p)
 {
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
-                if (u->promotable && u->member && !u->member->next && element_is_drbd(u->member->element))
-                        u->disk = load_drbd_disk(p, u->member->element);
+        for (struct pcm_top_resource *top = p->unit; top; top = top->next)
+                if (top->promotable && top->member && !top->member->next &&
+                    element_is_drbd(top->member->element))
+                        top->disk = load_drbd_disk(p, top->member->element);
         for (int pass = 0; pass < 2; pass++)
-                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
-                        if (u->promotable && u->disk)
-                                merge_drbd_into_colocated_group(p, u, pass == 0);
+                for (struct pcm_top_resource *top = p->unit; top; top = top->next)
+                        if (top->promotable && top->disk)
+                                merge_drbd_into_colocated_group(p, top, pass == 0);
 }

@@ -146,17 +146,17 @@ void pcm_expand_definitions(struct pcm_importer *p)
 
 /* --- location constraints for several resources --- */
 
-/* Returns 1 if the location constraint's pattern or resource sets select the top-level resource `u`, 0 if
- * not, or -1 if that cannot be determined. A pattern is tested only against the ID of `u`, not against those
+/* Returns 1 if the location constraint's pattern or resource sets select the top-level resource `top`, 0 if
+ * not, or -1 if that cannot be determined. A pattern is tested only against the ID of `top`, not against those
  * of its members. */
 static int location_selects_resource(const struct pcm_importer *p, const struct directive *e,
-                                     const struct pcm_top_resource *u)
+                                     const struct pcm_top_resource *top)
 {
         const char *pattern = element_attribute(e, "rsc-pattern");
         bool inverted = *pattern == '!';
 
         if (*pattern) {
-                int matches = pcm_pattern_matches(pattern + inverted, u->id);
+                int matches = pcm_pattern_matches(pattern + inverted, top->id);
                 return matches < 0 ? -1 : matches != inverted;
         }
         int found = 0;
@@ -167,7 +167,7 @@ static int location_selects_resource(const struct pcm_importer *p, const struct 
                                 arena_map_get(&p->top_resource_by_id, element_attribute(ref, "id"));
                         if (!named || *element_attribute(set, "role"))
                                 return -1;
-                        found |= named == u;
+                        found |= named == top;
                 }
         return found;
 }
@@ -177,15 +177,15 @@ static int location_selects_resource(const struct pcm_importer *p, const struct 
  * expanded, the original stays in place. */
 static void expand_location(struct cib_expansion *x, struct directive *e)
 {
-        for (const struct pcm_top_resource *u = x->importer->unit; u; u = u->next) {
-                int selected = location_selects_resource(x->importer, e, u);
+        for (const struct pcm_top_resource *top = x->importer->unit; top; top = top->next) {
+                int selected = location_selects_resource(x->importer, e, top);
                 if (selected < 0 || --x->copies_left < 0)
                         return;
                 if (!selected)
                         continue;
                 struct directive *single =
                         directive_new(x->importer->im, e->parent, e->location, e->count, e->word);
-                set_attribute(x, single, "rsc", u->id);
+                set_attribute(x, single, "rsc", top->id);
                 for (const struct directive *rule = e->first; rule; rule = rule->next)
                         if (element_has_name(rule, "rule"))
                                 copy_element(x, rule, single);

@@ -262,7 +262,7 @@ static bool agent_selects_node_by_name(const struct stonith_device *d)
  * Pacemaker asks the device. The generated configuration does the same if the agent is known to be able to
  * list its nodes. */
 static bool find_fence_targets(struct pcm_importer *p, struct stonith_device *d,
-                               const struct pcm_top_resource *u)
+                               const struct pcm_top_resource *top)
 {
         const char *list = element_parameter(d->element, "pcmk_host_list"),
                    *map = element_parameter(d->element, "pcmk_host_map"),
@@ -284,7 +284,7 @@ static bool find_fence_targets(struct pcm_importer *p, struct stonith_device *d,
         if (list || map || found)
                 return true;
         for (int n = 0; n < p->node_count; n++)
-                if (u->score[n] < 0) {
+                if (top->score[n] < 0) {
                         d->plug[n] = p->uname[n];
                         import_add_remark(
                                 p->im, REMARK_CHANGED, d->element->location, NULL,
@@ -573,7 +573,7 @@ static void add_device_sections(struct pcm_importer *p, const struct stonith_dev
         }
 }
 
-static void convert_fence_device(struct pcm_importer *p, const struct pcm_top_resource *u,
+static void convert_fence_device(struct pcm_importer *p, const struct pcm_top_resource *top,
                                  const struct pcm_member *m, int last_level[static NODES_MAX])
 {
         const char *role = pcm_meta_attribute(p, m, "target-role");
@@ -581,7 +581,7 @@ static void convert_fence_device(struct pcm_importer *p, const struct pcm_top_re
         bool usable = false;
 
         for (int n = 0; n < p->node_count; n++)
-                usable |= u->score[n] != -INFINITY;
+                usable |= top->score[n] != -INFINITY;
         if (pcm_is_false(pcm_fencing_property(p, "enabled"))) {
                 pcm_set_skip_reason(p, d.element,
                                     "fencing is disabled in the original configuration (stonith-enabled = "
@@ -602,7 +602,7 @@ static void convert_fence_device(struct pcm_importer *p, const struct pcm_top_re
                                 "fence device %s is a STONITH plugin; keep the package cluster-glue installed on all nodes",
                                 d.id);
                 pcm_set_skip_reason(p, d.element, "the device is not used for any node of the cluster");
-                if (!find_fence_targets(p, &d, u))
+                if (!find_fence_targets(p, &d, top))
                         add_fence_section(p, &d, m, 1, 0);
                 assign_fencing_levels(p, &d, last_level);
                 add_device_sections(p, &d, m);
@@ -627,10 +627,10 @@ void pcm_convert_fencing(struct pcm_importer *p)
         int last_level[NODES_MAX] = {0};
 
         collect_fencing_levels(p);
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
-                for (const struct pcm_member *m = u->member; m; m = m->next)
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next)
+                for (const struct pcm_member *m = top->member; m; m = m->next)
                         if (element_is_stonith(m->element))
-                                convert_fence_device(p, u, m, last_level);
+                                convert_fence_device(p, top, m, last_level);
         const char *timeout = pcm_fencing_property(p, "watchdog-timeout");
         if (!pcm_is_false(pcm_fencing_property(p, "enabled")) &&
             (pcm_is_true(pcm_cluster_property(p, "have-watchdog")) ||

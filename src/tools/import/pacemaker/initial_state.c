@@ -21,13 +21,13 @@ static bool is_unmanaged(const struct pcm_importer *p, const struct pcm_member *
                pcm_is_true(pcm_cluster_property(p, "maintenance-mode"));
 }
 
-/* Determines whether Pacemaker keeps the top-level resource `u` stopped or unmanaged. In a resource group, a
+/* Determines whether Pacemaker keeps the top-level resource `top` stopped or unmanaged. In a resource group, a
  * stopped member also stops all later members. */
-static void read_stopped_and_unmanaged(const struct pcm_importer *p, struct pcm_top_resource *u)
+static void read_stopped_and_unmanaged(const struct pcm_importer *p, struct pcm_top_resource *top)
 {
         bool stopped = false;
 
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
                 stopped |= is_member_stopped(p, m);
                 if (stopped && element_is_sensor(m->element))
                         import_add_remark(
@@ -35,10 +35,10 @@ static void read_stopped_and_unmanaged(const struct pcm_importer *p, struct pcm_
                                 "resource %.100s is stopped in Pacemaker, but haven always runs the checks that replace it; "
                                 "remove those checks from the node sections if you do not want them",
                                 element_attribute(m->element, "id"));
-                u->active_members += !stopped;
-                u->unmanaged |= is_unmanaged(p, m);
+                top->active_members += !stopped;
+                top->unmanaged |= is_unmanaged(p, m);
         }
-        u->stopped = u->active_members == 0 || u->clone_max == 0;
+        top->stopped = top->active_members == 0 || top->clone_max == 0;
 }
 
 void pcm_read_initial_states(struct pcm_importer *p)
@@ -53,13 +53,13 @@ void pcm_read_initial_states(struct pcm_importer *p)
                         "node %s is in standby, and has 'initial-state = standby'; 'haven online %s' ends the standby",
                         p->node[n], p->node[n]);
         }
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
-                read_stopped_and_unmanaged(p, u);
+        for (struct pcm_top_resource *top = p->unit; top; top = top->next)
+                read_stopped_and_unmanaged(p, top);
 }
 
-static bool is_stopped_or_blocked(const struct pcm_top_resource *u)
+static bool is_stopped_or_blocked(const struct pcm_top_resource *top)
 {
-        return u->stopped || u->blocked;
+        return top->stopped || top->blocked;
 }
 
 /* Marks the top-level resources that cannot start because they are ordered after, or colocated with, a
@@ -72,41 +72,43 @@ void pcm_mark_blocked_dependents(struct pcm_importer *p)
 
         for (int depth = 0; changed && depth < GROUPS_MAX; depth++) {
                 changed = false;
-                for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
-                        bool before = is_stopped_or_blocked(u);
-                        for (const struct pcm_constraint_edge *l = u->prerequisites; l; l = l->next)
-                                u->blocked |= is_stopped_or_blocked(l->to) && pcm_needs_haven_group(l->to);
-                        for (const struct pcm_constraint_edge *l = u->with; l; l = l->next)
-                                u->blocked_by_colocation |=
-                                        is_stopped_or_blocked(l->to) && pcm_needs_haven_group(l->to);
-                        u->blocked |= u->blocked_by_colocation;
-                        changed |= is_stopped_or_blocked(u) != before;
+                for (struct pcm_top_resource *top = p->unit; top; top = top->next) {
+                        bool before = is_stopped_or_blocked(top);
+                        for (const struct pcm_constraint_edge *edge = top->prerequisites; edge;
+                             edge = edge->next)
+                                top->blocked |=
+                                        is_stopped_or_blocked(edge->to) && pcm_needs_haven_group(edge->to);
+                        for (const struct pcm_constraint_edge *edge = top->with; edge; edge = edge->next)
+                                top->blocked_by_colocation |=
+                                        is_stopped_or_blocked(edge->to) && pcm_needs_haven_group(edge->to);
+                        top->blocked |= top->blocked_by_colocation;
+                        changed |= is_stopped_or_blocked(top) != before;
                 }
         }
 }
 
-static bool depends_on_stopped_group(const struct pcm_top_resource *u)
+static bool depends_on_stopped_group(const struct pcm_top_resource *top)
 {
-        for (const struct pcm_constraint_edge *l = u->prerequisites; l; l = l->next)
-                if (is_stopped_or_blocked(l->to) && l->to->item && l->to->item != u->item)
+        for (const struct pcm_constraint_edge *edge = top->prerequisites; edge; edge = edge->next)
+                if (is_stopped_or_blocked(edge->to) && edge->to->item && edge->to->item != top->item)
                         return true;
         return false;
 }
 
-static void convert_stopped_member(struct pcm_importer *p, const struct pcm_top_resource *u,
+static void convert_stopped_member(struct pcm_importer *p, const struct pcm_top_resource *top,
                                    const struct pcm_member *m)
 {
-        struct import_item *section = pcm_member_section(u, m);
+        struct import_item *section = pcm_member_section(top, m);
         const char *id = element_attribute(m->element, "id");
 
         if (!section)
                 return;
-        if (!pcm_can_be_independent(p, u, m)) {
+        if (!pcm_can_be_independent(p, top, m)) {
                 import_add_remark(
                         p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
                         "target-role = Stopped of resource %.100s: haven starts the resource with group %s%s, because it manages data; remove "
                         "the resource from the group if it must stay stopped",
-                        id, u->item->title, u->unmanaged ? " when the maintenance ends" : "");
+                        id, top->item->title, top->unmanaged ? " when the maintenance ends" : "");
                 return;
         }
         import_set_value(p->im, section, "stopped", "yes");
@@ -114,69 +116,71 @@ static void convert_stopped_member(struct pcm_importer *p, const struct pcm_top_
                 p->im, REMARK_CHANGED, m->element->location, section,
                 "target-role = Stopped of %sresource %.100s: the resource has 'stopped = yes'; remove the setting to start it%s",
                 is_member_stopped(p, m) ? "" : "a member before ", id,
-                u->successors || u->colocated_dependents
+                top->successors || top->colocated_dependents
                         ? ". Unlike Pacemaker, haven starts the groups that depend on its group"
                         : "");
 }
 
 /* Imports the state of members that differ from their group. A stopped member also stops all later ones. */
-static void convert_member_states(struct pcm_importer *p, const struct pcm_top_resource *u)
+static void convert_member_states(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         bool stopped = false;
 
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
                 stopped |= is_member_stopped(p, m);
-                if (u->unmanaged && !is_unmanaged(p, m))
+                if (top->unmanaged && !is_unmanaged(p, m))
                         import_add_remark(
                                 p->im, REMARK_CHANGED, m->element->location, NULL,
                                 "placement of resource %.100s: Pacemaker manages the resource, but another resource of group %s is "
                                 "unmanaged, so haven leaves the whole group in maintenance",
-                                element_attribute(m->element, "id"), u->item->title);
-                if (stopped && (u->unmanaged || !u->stopped))
-                        convert_stopped_member(p, u, m);
+                                element_attribute(m->element, "id"), top->item->title);
+                if (stopped && (top->unmanaged || !top->stopped))
+                        convert_stopped_member(p, top, m);
         }
 }
 
-void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         const struct pcm_top_resource *disk =
-                u->disk ? arena_map_get(&p->top_resource_by_id,
-                                        element_attribute(pcm_disk_element(u->disk), "id"))
-                        : u;
-        const char *group = u->item->title;
+                top->disk ? arena_map_get(&p->top_resource_by_id,
+                                          element_attribute(pcm_disk_element(top->disk), "id"))
+                          : top;
+        const char *group = top->item->title;
 
-        convert_member_states(p, u);
-        for (const struct pcm_constraint_edge *l = u->stopped ? NULL : u->with; l; l = l->next)
-                if (l->to->blocked && !l->to->stopped && !l->to->blocked_by_colocation && !u->prerequisites)
+        convert_member_states(p, top);
+        for (const struct pcm_constraint_edge *edge = top->stopped ? NULL : top->with; edge;
+             edge = edge->next)
+                if (edge->to->blocked && !edge->to->stopped && !edge->to->blocked_by_colocation &&
+                    !top->prerequisites)
                         import_add_remark(
-                                p->im, REMARK_CHANGED, u->element->location, NULL,
+                                p->im, REMARK_CHANGED, top->element->location, NULL,
                                 "placement of resource %.100s: the resource must run with %.100s, which waits for a stopped resource. "
                                 "Some releases of Pacemaker start the resource anyway, but haven does not",
-                                u->id, l->to->id);
-        if (u->promotable && u->blocked && !u->stopped)
+                                top->id, edge->to->id);
+        if (top->promotable && top->blocked && !top->stopped)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, NULL,
                         "placement of resource %.100s: the resource needs a stopped resource. Pacemaker might still run its "
                         "unpromoted instances, but haven might run no instance of group %s until that resource has started",
-                        u->id, group);
-        if (u->unmanaged) {
-                pcm_add_group_setting(p, u->item, "initial-state", "maintenance", false);
+                        top->id, group);
+        if (top->unmanaged) {
+                pcm_add_group_setting(p, top->item, "initial-state", "maintenance", false);
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, NULL,
                         "resource %.100s is not managed by Pacemaker, so group %s has 'initial-state = maintenance'; "
                         "'haven maintenance group %s off' makes haven manage it",
-                        u->id, group, group);
-        } else if (u->stopped || disk->stopped ||
-                   (u->blocked_by_colocation && !depends_on_stopped_group(u))) {
-                pcm_add_group_setting(p, u->item, "initial-state", "stopped", false);
+                        top->id, group, group);
+        } else if (top->stopped || disk->stopped ||
+                   (top->blocked_by_colocation && !depends_on_stopped_group(top))) {
+                pcm_add_group_setting(p, top->item, "initial-state", "stopped", false);
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, NULL,
                         "resource %.100s %s, so group %s has 'initial-state = stopped'; 'haven start %s' starts it",
-                        u->id,
-                        u->stopped && p->opt_in && !u->has_location
+                        top->id,
+                        top->stopped && p->opt_in && !top->has_location
                                 ? "has no location constraint, which Pacemaker requires with symmetric-cluster = false"
-                        : u->stopped ? "is stopped in Pacemaker"
-                                     : "must run with a stopped resource",
+                        : top->stopped ? "is stopped in Pacemaker"
+                                       : "must run with a stopped resource",
                         group, group);
         }
 }

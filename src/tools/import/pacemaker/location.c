@@ -5,12 +5,12 @@
 #include <math.h>
 #include <string.h>
 
-static void add_score(struct pcm_top_resource *u, int node, double score)
+static void add_score(struct pcm_top_resource *top, int node, double score)
 {
-        u->score[node] += score;
-        if (isnan(u->score[node]))
+        top->score[node] += score;
+        if (isnan(top->score[node]))
                 /* INFINITY plus -INFINITY gives NaN in C, but -INFINITY in Pacemaker. */
-                u->score[node] = -INFINITY;
+                top->score[node] = -INFINITY;
 }
 
 /* Returns whether the score applies only to the promoted role. `scored` is the constraint or one of its
@@ -21,42 +21,42 @@ static bool is_for_promoted_role(const struct directive *e, const struct directi
                 element_attribute(*element_attribute(scored, "role") ? scored : e, "role"));
 }
 
-bool pcm_is_non_first_member(const struct pcm_top_resource *u, const char *id)
+bool pcm_is_non_first_member(const struct pcm_top_resource *top, const char *id)
 {
-        for (const struct pcm_member *m = u->member ? u->member->next : NULL; m; m = m->next)
+        for (const struct pcm_member *m = top->member ? top->member->next : NULL; m; m = m->next)
                 if (strcmp(element_attribute(m->element, "id"), id) == 0)
                         return true;
         return false;
 }
 
 static void apply_location_score(struct pcm_importer *p, const struct directive *e,
-                                 struct pcm_top_resource *u, int node, double score, bool promoted)
+                                 struct pcm_top_resource *top, int node, double score, bool promoted)
 {
-        if (promoted && score < 0 && u->score[node] != -INFINITY)
+        if (promoted && score < 0 && top->score[node] != -INFINITY)
                 import_add_remark(p->im, REMARK_CHANGED, e->location, NULL,
                                   "location %.100s bans only the promoted role, but haven runs no instance "
                                   "of %s on the banned nodes, not even an unpromoted one",
-                                  element_attribute(e, "id"), u->id);
-        if (score < 0 && pcm_is_non_first_member(u, element_attribute(e, "rsc")))
+                                  element_attribute(e, "id"), top->id);
+        if (score < 0 && pcm_is_non_first_member(top, element_attribute(e, "rsc")))
                 import_add_remark(
                         p->im, REMARK_CHANGED, e->location, NULL,
                         "location %.100s bans only member %.100s, so Pacemaker can still run the earlier members of "
                         "the resource group on a banned node; haven keeps all of %.100s away from that node",
-                        element_attribute(e, "id"), element_attribute(e, "rsc"), u->id);
-        add_score(u, node, score);
-        u->named_in_location[node] |= !promoted;
+                        element_attribute(e, "id"), element_attribute(e, "rsc"), top->id);
+        add_score(top, node, score);
+        top->named_in_location[node] |= !promoted;
 }
 
-static void apply_location_rule(struct pcm_importer *p, const struct directive *e, struct pcm_top_resource *u,
-                                struct directive *rule)
+static void apply_location_rule(struct pcm_importer *p, const struct directive *e,
+                                struct pcm_top_resource *top, struct directive *rule)
 {
         double score = pcm_parse_score(element_attribute(rule, "score"));
         bool ban = score == -INFINITY;
         const char *text = ban || score > 0 ? pcm_rule_to_condition(p, rule, ban) : NULL;
         struct pcm_condition *c = arena_alloc(&p->im->arena, sizeof(*c));
 
-        *c = (struct pcm_condition){text, ban, 0, u->condition};
-        u->condition = text ? c : u->condition;
+        *c = (struct pcm_condition){text, ban, 0, top->condition};
+        top->condition = text ? c : top->condition;
         for (int n = 0; n < p->node_count; n++) {
                 int matches = pcm_rule_matches(p, rule, n, &score);
                 if (matches < 0)
@@ -66,8 +66,8 @@ static void apply_location_rule(struct pcm_importer *p, const struct directive *
                                 "haven ignores the rule; restrict the group with 'nodes' or 'require', or add a check to the "
                                 "node sections");
                 if (matches > 0)
-                        apply_location_score(p, e, u, n, score, is_for_promoted_role(e, rule));
-                u->banned_nodes |= matches > 0 && score < 0 && !text ? 1U << n : 0;
+                        apply_location_score(p, e, top, n, score, is_for_promoted_role(e, rule));
+                top->banned_nodes |= matches > 0 && score < 0 && !text ? 1U << n : 0;
                 c->matching_nodes |= (matches > 0) != ban ? 1U << n : 0;
         }
         if (pcm_rule_tests_sensor(p, rule))
@@ -80,18 +80,18 @@ static void apply_location_rule(struct pcm_importer *p, const struct directive *
 
 static void apply_location_constraint(struct pcm_importer *p, const struct directive *e)
 {
-        struct pcm_top_resource *u = arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc"));
+        struct pcm_top_resource *top = arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc"));
         const char *node = element_attribute(e, "node");
         int n = pcm_find_node(p, node);
 
-        if (!u) {
+        if (!top) {
                 pcm_set_skip_reason(
                         p, e,
                         "the constraint names a tag, a template, an unsupported pattern or an unknown resource; to "
                         "keep the restriction, edit the 'nodes' setting of the affected groups by hand");
                 return;
         }
-        u->has_location = true;
+        top->has_location = true;
         if (strncmp(element_attribute(e, "id"), "cli-", 4) == 0)
                 import_add_remark(
                         p->im, REMARK_CHANGED, e->location, NULL,
@@ -99,46 +99,46 @@ static void apply_location_constraint(struct pcm_importer *p, const struct direc
                         "'nodes' setting; if it was meant to be temporary, correct that setting",
                         element_attribute(e, "id"));
         for (struct directive *rule = *node ? NULL : e->first; rule; rule = rule->next)
-                if (u->promotable || !is_for_promoted_role(e, rule))
-                        apply_location_rule(p, e, u, rule);
+                if (top->promotable || !is_for_promoted_role(e, rule))
+                        apply_location_rule(p, e, top, rule);
         if (*node && n < 0) {
                 pcm_set_skip_reason(p, e, "%.100s is not a node of the cluster", node);
-        } else if (*node && (u->promotable || !is_for_promoted_role(e, e))) {
-                apply_location_score(p, e, u, n, pcm_parse_score(element_attribute(e, "score")),
+        } else if (*node && (top->promotable || !is_for_promoted_role(e, e))) {
+                apply_location_score(p, e, top, n, pcm_parse_score(element_attribute(e, "score")),
                                      is_for_promoted_role(e, e));
-                u->banned_nodes |= pcm_parse_score(element_attribute(e, "score")) < 0 ? 1U << n : 0;
+                top->banned_nodes |= pcm_parse_score(element_attribute(e, "score")) < 0 ? 1U << n : 0;
         }
 }
 
-/* If resource `u` must be colocated with another resource, bans `u` from the nodes from which that resource
+/* If resource `top` must be colocated with another resource, bans `top` from the nodes from which that resource
  * is banned. Returns true if a ban was added. */
-static bool inherit_bans_from_colocations(const struct pcm_importer *p, struct pcm_top_resource *u)
+static bool inherit_bans_from_colocations(const struct pcm_importer *p, struct pcm_top_resource *top)
 {
         bool added = false;
 
-        for (const struct pcm_constraint_edge *l = u->with; l; l = l->next)
+        for (const struct pcm_constraint_edge *edge = top->with; edge; edge = edge->next)
                 for (int n = 0; n < p->node_count; n++)
-                        if (l->to->score[n] == -INFINITY) {
-                                added |= u->score[n] != -INFINITY;
-                                u->score[n] = -INFINITY;
-                                u->banned_nodes |= 1U << n;
+                        if (edge->to->score[n] == -INFINITY) {
+                                added |= top->score[n] != -INFINITY;
+                                top->score[n] = -INFINITY;
+                                top->banned_nodes |= 1U << n;
                         }
         return added;
 }
 
 /* Applies the rules of an opt-in cluster (symmetric-cluster = false), where a resource may run only on nodes
- * that a location constraint names. Bans `u` from all other nodes. A resource without any location constraint
+ * that a location constraint names. Bans `top` from all other nodes. A resource without any location constraint
  * runs nowhere, even if it is colocated with another, so it is marked as stopped. */
-static void apply_opt_in_policy(struct pcm_importer *p, struct pcm_top_resource *u)
+static void apply_opt_in_policy(struct pcm_importer *p, struct pcm_top_resource *top)
 {
-        if (!u->has_location && pcm_needs_haven_group(u)) {
-                u->stopped = true;
+        if (!top->has_location && pcm_needs_haven_group(top)) {
+                top->stopped = true;
                 return;
         }
         for (int n = 0; n < p->node_count; n++)
-                if (!u->named_in_location[n]) {
-                        u->score[n] = -INFINITY;
-                        u->banned_nodes |= 1U << n;
+                if (!top->named_in_location[n]) {
+                        top->score[n] = -INFINITY;
+                        top->banned_nodes |= 1U << n;
                 }
 }
 
@@ -152,37 +152,37 @@ void pcm_compute_location_scores(struct pcm_importer *p)
                         understood &=
                                 arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc")) != NULL;
                 }
-        for (struct pcm_top_resource *u = p->unit; u && p->opt_in; u = u->next) {
-                u->has_location |= !understood;
-                apply_opt_in_policy(p, u);
+        for (struct pcm_top_resource *top = p->unit; top && p->opt_in; top = top->next) {
+                top->has_location |= !understood;
+                apply_opt_in_policy(p, top);
         }
         bool added = true;
         for (int depth = 0; added && depth < GROUPS_MAX; depth++) {
                 added = false;
-                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
-                        added |= inherit_bans_from_colocations(p, u);
+                for (struct pcm_top_resource *top = p->unit; top; top = top->next)
+                        added |= inherit_bans_from_colocations(p, top);
         }
 }
 
-void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        for (int i = 0; i < u->node_count; i++)
-                import_append_value(p->im, u->item, "nodes", p->node[u->node[i]]);
-        if (u->placement_warning)
+        for (int i = 0; i < top->node_count; i++)
+                import_append_value(p->im, top->item, "nodes", p->node[top->node[i]]);
+        if (top->placement_warning)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, u->item,
+                        p->im, REMARK_CHANGED, top->element->location, top->item,
                         "placement of resource %.100s: %s. haven has no scores, and follows the 'nodes', 'with' and 'apart' settings of "
                         "group %s instead; check the result with 'haven prove'",
-                        u->id, u->placement_warning, u->item->title);
+                        top->id, top->placement_warning, top->item->title);
 }
 
 void pcm_report_score_ties(struct pcm_importer *p)
 {
         struct arena_string names = {.arena = &p->im->arena};
 
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
-                if (u->has_score_tie && u->item)
-                        arena_string_append(&names, "%s%.100s", names.text ? ", " : "", u->id);
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next)
+                if (top->has_score_tie && top->item)
+                        arena_string_append(&names, "%s%.100s", names.text ? ", " : "", top->id);
         if (names.text)
                 import_add_remark(
                         p->im, REMARK_CHANGED, p->location, NULL,
@@ -192,12 +192,12 @@ void pcm_report_score_ties(struct pcm_importer *p)
                         names.text);
 }
 
-/* Returns true if all nodes that meet the attribute condition `c` already come first in the node list of `u`.
+/* Returns true if all nodes that meet the attribute condition `c` already come first in the node list of `top`.
  * Adding `c` as a 'prefer' setting then does not change the current placement. */
-static bool matching_nodes_come_first(const struct pcm_top_resource *u, const struct pcm_condition *c)
+static bool matching_nodes_come_first(const struct pcm_top_resource *top, const struct pcm_condition *c)
 {
-        for (int i = 1; i < u->node_count; i++)
-                if (c->matching_nodes & 1U << u->node[i] && !(c->matching_nodes & 1U << u->node[i - 1]))
+        for (int i = 1; i < top->node_count; i++)
+                if (c->matching_nodes & 1U << top->node[i] && !(c->matching_nodes & 1U << top->node[i - 1]))
                         return false;
         return true;
 }
@@ -206,15 +206,15 @@ static bool matching_nodes_come_first(const struct pcm_top_resource *u, const st
  * already reflects Pacemaker's rules for the current node attributes, but the conditions keep the placement
  * correct when an attribute changes. For that to work, a node that was excluded only by such a rule is put
  * back into `nodes`, where `require` now excludes it. */
-void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        for (const struct pcm_condition *c = u->condition; c; c = c->next) {
-                if (c->required || (matching_nodes_come_first(u, c) && !u->everywhere &&
-                                    !import_find_item(u->item, "prefer")))
-                        pcm_add_condition(p, u->item, c->required ? "require" : "prefer", c->text);
+        for (const struct pcm_condition *c = top->condition; c; c = c->next) {
+                if (c->required || (matching_nodes_come_first(top, c) && !top->everywhere &&
+                                    !import_find_item(top->item, "prefer")))
+                        pcm_add_condition(p, top->item, c->required ? "require" : "prefer", c->text);
                 for (int n = 0; n < p->node_count && c->required; n++)
-                        if (!((c->matching_nodes | u->banned_nodes) & 1U << n) &&
-                            !import_has_value(u->item, "nodes", p->node[n]))
-                                import_append_value(p->im, u->item, "nodes", p->node[n]);
+                        if (!((c->matching_nodes | top->banned_nodes) & 1U << n) &&
+                            !import_has_value(top->item, "nodes", p->node[n]))
+                                import_append_value(p->im, top->item, "nodes", p->node[n]);
         }
 }

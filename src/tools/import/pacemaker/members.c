@@ -14,19 +14,19 @@ static const char *agent_name(const struct pcm_importer *p, const struct directi
                             element_attribute(e, "type"));
 }
 
-bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *u,
+bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *top,
                             const struct pcm_member *m)
 {
         const char *suffix = strrchr(element_attribute(m->element, "type"), '.');
 
-        return !u->promotable && !(suffix && strcmp(suffix, ".mount") == 0) &&
+        return !top->promotable && !(suffix && strcmp(suffix, ".mount") == 0) &&
                !pcm_is_true(pcm_meta_attribute(p, m, "allow-migrate")) &&
                !config_ocf_protects_data(agent_name(p, m->element));
 }
 
-struct import_item *pcm_member_section(const struct pcm_top_resource *u, const struct pcm_member *m)
+struct import_item *pcm_member_section(const struct pcm_top_resource *top, const struct pcm_member *m)
 {
-        struct import_item *section = u->item->first;
+        struct import_item *section = top->item->first;
 
         while (section && section->origin != m->element)
                 section = section->next;
@@ -40,15 +40,15 @@ static bool is_critical(const struct pcm_importer *p, const struct pcm_member *m
         return !pcm_is_false(pcm_meta_attribute(p, m, "critical"));
 }
 
-/* Returns whether `u` must run with another resource, and its failure moves no such resource. */
-static bool follows_without_influence(const struct pcm_importer *p, const struct pcm_top_resource *u)
+/* Returns whether `top` must run with another resource, and its failure moves no such resource. */
+static bool follows_without_influence(const struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         bool follows = false;
 
-        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
+        for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary) {
                 if (c->score != INFINITY || c->primary->everywhere)
                         continue;
-                if (*c->influence ? pcm_is_true(c->influence) : is_critical(p, u->member))
+                if (*c->influence ? pcm_is_true(c->influence) : is_critical(p, top->member))
                         return false;
                 follows = true;
         }
@@ -56,35 +56,35 @@ static bool follows_without_influence(const struct pcm_importer *p, const struct
 }
 
 /* Returns whether Pacemaker leaves the failed member stopped instead of moving the resources that it follows. */
-static bool is_dispensable(const struct pcm_importer *p, const struct pcm_top_resource *u,
+static bool is_dispensable(const struct pcm_importer *p, const struct pcm_top_resource *top,
                            const struct pcm_member *m)
 {
-        if (follows_without_influence(p, u))
+        if (follows_without_influence(p, top))
                 return true;
         for (const struct pcm_member *later = m; later; later = later->next)
                 if (is_critical(p, later))
                         return false;
-        return m != u->member;
+        return m != top->member;
 }
 
 /* Returns whether `m` and the members after it can run without a fixed order. */
-static bool can_rest_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *u,
+static bool can_rest_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                     const struct pcm_member *m)
 {
-        while (m && pcm_can_be_independent(p, u, m))
+        while (m && pcm_can_be_independent(p, top, m))
                 m = m->next;
-        return !m && !u->successors && !u->colocated_dependents;
+        return !m && !top->successors && !top->colocated_dependents;
 }
 
-void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
-                struct import_item *section = pcm_member_section(u, m);
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
+                struct import_item *section = pcm_member_section(top, m);
                 const char *id = element_attribute(m->element, "id");
-                bool ignored = pcm_ignores_member_failure(p, u, m);
-                if (!section || (!ignored && !is_dispensable(p, u, m)))
+                bool ignored = pcm_ignores_member_failure(p, top, m);
+                if (!section || (!ignored && !is_dispensable(p, top, m)))
                         continue;
-                if (!ignored && !can_rest_be_independent(p, u, m)) {
+                if (!ignored && !can_rest_be_independent(p, top, m)) {
                         import_add_remark(
                                 p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
                                 "critical = false or influence = false of resource %.100s: the resource cannot be optional, because data or other "
@@ -115,18 +115,18 @@ static bool is_independent(const struct import_item *section)
         return import_has_value(section, "optional", "yes") || import_has_value(section, "stopped", "yes");
 }
 
-/* Returns the last section that must stay in the group of `u`, so that the group has all addresses, all data
+/* Returns the last section that must stay in the group of `top`, so that the group has all addresses, all data
  * and a service. Returns NULL if the group has no service. */
-static struct import_item *find_end_of_core(const struct pcm_importer *p, const struct pcm_top_resource *u)
+static struct import_item *find_end_of_core(const struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         struct import_item *end = NULL;
         bool has_service = false;
 
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
-                struct import_item *section = pcm_member_section(u, m);
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
+                struct import_item *section = pcm_member_section(top, m);
                 if (!section)
                         continue;
-                if (!has_service || !is_program(section) || !pcm_can_be_independent(p, u, m))
+                if (!has_service || !is_program(section) || !pcm_can_be_independent(p, top, m))
                         end = section;
                 has_service |= is_program(section) && !is_independent(section) &&
                                !config_ocf_manages_disk(agent_name(p, m->element)) &&
@@ -187,12 +187,12 @@ void pcm_split_dependent_members(struct pcm_importer *p)
 
         for (const struct import_item *i = p->im->root.first; i; i = i->next)
                 groups += i->keyword && strcmp(i->keyword, "group") == 0;
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next) {
-                struct import_item *group = u->item;
-                if (!group || u->merged_into || u->everywhere || u->promotable || u->unmanaged ||
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next) {
+                struct import_item *group = top->item;
+                if (!group || top->merged_into || top->everywhere || top->promotable || top->unmanaged ||
                     import_find_item(group, "on-failure"))
                         continue;
-                struct import_item *end = find_end_of_core(p, u);
+                struct import_item *end = find_end_of_core(p, top);
                 if (!end)
                         continue;
                 while (end->next && groups < GROUPS_MAX) {

@@ -121,16 +121,16 @@ void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struc
 
 /* --- allow-migrate --- */
 
-/* Returns the top-level Pacemaker resource whose haven group contains `u`. This is `u` itself, unless `u` is
+/* Returns the top-level Pacemaker resource whose haven group contains `top`. This is `top` itself, unless `top` is
  * a DRBD clone that was merged into another resource's group. */
-static const struct pcm_top_resource *merge_target_or_self(const struct pcm_top_resource *u)
+static const struct pcm_top_resource *merge_target_or_self(const struct pcm_top_resource *top)
 {
-        return u->merged_into ? u->merged_into : u;
+        return top->merged_into ? top->merged_into : top;
 }
 
-static bool has_edge_to_resource(const struct pcm_constraint_edge *link, const struct pcm_top_resource *u)
+static bool has_edge_to_resource(const struct pcm_constraint_edge *link, const struct pcm_top_resource *top)
 {
-        while (link && merge_target_or_self(link->to) != merge_target_or_self(u))
+        while (link && merge_target_or_self(link->to) != merge_target_or_self(top))
                 link = link->next;
         return link != NULL;
 }
@@ -148,28 +148,29 @@ static struct import_item *find_sole_ocf_resource(const struct import_item *grou
         return found;
 }
 
-/* Returns why haven cannot live-migrate the Pacemaker resource `u`, or NULL if it can. */
+/* Returns why haven cannot live-migrate the Pacemaker resource `top`, or NULL if it can. */
 static const char *unsupported_migration_reason(const struct pcm_importer *p,
-                                                const struct pcm_top_resource *u)
+                                                const struct pcm_top_resource *top)
 {
-        if (u->everywhere || u->promotable)
+        if (top->everywhere || top->promotable)
                 return "haven does not migrate the instances of a clone";
-        if (!find_sole_ocf_resource(u->item))
+        if (!find_sole_ocf_resource(top->item))
                 return "haven migrates only an OCF resource that is alone in its group";
         for (const struct pcm_top_resource *o = p->unit; o; o = o->next)
-                if (!o->everywhere && has_edge_to_resource(o->successors, u) &&
-                    (has_edge_to_resource(u->with, o) || has_edge_to_resource(u->colocated_dependents, o)))
+                if (!o->everywhere && has_edge_to_resource(o->successors, top) &&
+                    (has_edge_to_resource(top->with, o) ||
+                     has_edge_to_resource(top->colocated_dependents, o)))
                         return "the resource needs another one that moves with it";
         return NULL;
 }
 
-bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *u)
+bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
                 if (!pcm_is_true(pcm_meta_attribute(p, m, "allow-migrate")))
                         continue;
-                const char *obstacle = unsupported_migration_reason(p, u);
-                struct import_item *r = find_sole_ocf_resource(u->item);
+                const char *obstacle = unsupported_migration_reason(p, top);
+                struct import_item *r = find_sole_ocf_resource(top->item);
                 if (!obstacle && r->origin == m->element) {
                         import_set_value(p->im, r, "live-migration", "yes");
                         convert_timeout(p, r, m->element, find_operation(m->element, "migrate_to"),
@@ -187,10 +188,10 @@ bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource
 
 /* --- on-fail --- */
 
-static bool can_fence_all_nodes(const struct pcm_importer *p, const struct pcm_top_resource *u)
+static bool can_fence_all_nodes(const struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         for (int n = 0; n < p->node_count; n++)
-                if (u->score[n] > -PCM_INFINITY || !(u->banned_nodes & 1U << n))
+                if (top->score[n] > -PCM_INFINITY || !(top->banned_nodes & 1U << n))
                         if (!(p->fenceable & 1U << n))
                                 return false;
         return p->node_count > 1;
@@ -220,32 +221,33 @@ static const char *merge_monitor_actions(const struct pcm_importer *p, const str
         return common;
 }
 
-bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *u,
+bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                 const struct pcm_member *m)
 {
         const char *own = merge_monitor_actions(p, m, NULL), *common = own;
 
-        if (!own || strcmp(own, "ignore") != 0 || !pcm_can_be_independent(p, u, m))
+        if (!own || strcmp(own, "ignore") != 0 || !pcm_can_be_independent(p, top, m))
                 return false;
         /* If all members agree, the group's 'on-failure = ignore' is the exact equivalent. */
-        for (const struct pcm_member *other = u->member; other; other = other->next)
+        for (const struct pcm_member *other = top->member; other; other = other->next)
                 common = merge_monitor_actions(p, other, common);
-        return !*common || u->disk;
+        return !*common || top->disk;
 }
 
 /* Returns the value for the group's 'on-failure' setting. If the monitor operations of all members that are not
  * optional have the same on-fail action, and haven supports it for this group, that action is used. Otherwise
  * the result is "restart". */
-static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *u)
+static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         const char *common = NULL;
 
-        for (const struct pcm_member *m = u->member; m; m = m->next)
-                if (!pcm_ignores_member_failure(p, u, m))
+        for (const struct pcm_member *m = top->member; m; m = m->next)
+                if (!pcm_ignores_member_failure(p, top, m))
                         common = merge_monitor_actions(p, m, common);
-        if (!common || !*common || u->disk || (strcmp(common, "fence") == 0 && !can_fence_all_nodes(p, u)))
+        if (!common || !*common || top->disk ||
+            (strcmp(common, "fence") == 0 && !can_fence_all_nodes(p, top)))
                 return "restart";
-        return text_list_contains(u->everywhere ? "stop,ignore,standby" : "stop,ignore,standby,block,fence",
+        return text_list_contains(top->everywhere ? "stop,ignore,standby" : "stop,ignore,standby,block,fence",
                                   common)
                        ? common
                        : "restart";
@@ -254,13 +256,14 @@ static const char *choose_failure_action(const struct pcm_importer *p, const str
 /* Returns the group's 'on-stop-failure' value. Pacemaker's default after a failed stop is to fence the node.
  * If the on-fail setting of any member's stop operation rules out fencing, the result is "block" for the
  * whole group. */
-static const char *choose_stop_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *u)
+static const char *choose_stop_failure_action(const struct pcm_importer *p,
+                                              const struct pcm_top_resource *top)
 {
-        for (const struct pcm_member *m = u->member; m; m = m->next)
+        for (const struct pcm_member *m = top->member; m; m = m->next)
                 if (!text_list_contains("restart,fence,standby",
                                         get_on_fail_action(p, find_operation(m->element, "stop"))))
                         return "block";
-        return can_fence_all_nodes(p, u) ? "fence" : p->has_watchdog ? "reset" : "block";
+        return can_fence_all_nodes(p, top) ? "fence" : p->has_watchdog ? "reset" : "block";
 }
 
 static void report_changed_on_fail(struct pcm_importer *p, const struct directive *e, struct directive *op,
@@ -287,19 +290,19 @@ static void report_changed_on_fail(struct pcm_importer *p, const struct directiv
                         stop ? "on-stop-failure" : "on-failure", stop ? on_stop : action);
 }
 
-void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        const char *action = choose_failure_action(p, u), *on_stop = choose_stop_failure_action(p, u);
-        struct directive *disk = u->disk && !u->promotable ? pcm_disk_element(u->disk) : NULL;
+        const char *action = choose_failure_action(p, top), *on_stop = choose_stop_failure_action(p, top);
+        struct directive *disk = top->disk && !top->promotable ? pcm_disk_element(top->disk) : NULL;
 
         if (strcmp(action, "restart") != 0)
-                import_set_value(p->im, u->item, "on-failure", "%s", action);
+                import_set_value(p->im, top->item, "on-failure", "%s", action);
         if (strcmp(on_stop, "block") != 0)
-                import_set_value(p->im, u->item, "on-stop-failure", "%s", on_stop);
-        for (const struct pcm_member *m = u->member; m; m = m->next)
+                import_set_value(p->im, top->item, "on-stop-failure", "%s", on_stop);
+        for (const struct pcm_member *m = top->member; m; m = m->next)
                 for (struct directive *op = first_operation(m->element); op; op = op->next)
                         if (is_operation_enabled(op) &&
-                            !(pcm_ignores_member_failure(p, u, m) && !operation_has_name(op, "stop") &&
+                            !(pcm_ignores_member_failure(p, top, m) && !operation_has_name(op, "stop") &&
                               text_list_contains("ignore,restart", get_on_fail_action(p, op))))
                                 report_changed_on_fail(p, m->element, op, action, on_stop);
         for (struct directive *op = disk ? first_operation(disk) : NULL; op; op = op->next)

@@ -100,14 +100,14 @@ void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_reso
 /* Converts Pacemaker's stickiness, migration-threshold and failure-timeout to the group's `failback`,
  * `restart` and `forgive` settings. The lowest migration-threshold of all members is used, because the
  * failure of any member moves the whole group. */
-void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *u)
+void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *top)
 {
         const char *forgive = NULL;
         double threshold = 0;
 
-        if (u->no_failback)
-                import_set_value(p->im, u->item, "failback", "manual");
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
+        if (top->no_failback)
+                import_set_value(p->im, top->item, "failback", "manual");
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
                 const char *value = pcm_meta_attribute(p, m, "migration-threshold");
                 double own = value ? pcm_parse_score(value) : 0;
                 if (own > 0 && (threshold == 0 || own < threshold))
@@ -116,10 +116,10 @@ void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resourc
                                   : pcm_convert_duration(p->im, pcm_meta_attribute(p, m, "failure-timeout"));
         }
         if (threshold > 0)
-                import_set_value(p->im, u->item, "restart", "%d in 1h",
+                import_set_value(p->im, top->item, "restart", "%d in 1h",
                                  threshold > RESTARTS_MAX ? RESTARTS_MAX : (int)threshold - 1);
         if (forgive)
-                import_set_value(p->im, u->item, "forgive", "%s", forgive);
+                import_set_value(p->im, top->item, "forgive", "%s", forgive);
 }
 
 /* Returns the explanation for the import report of why a Pacemaker cluster property is not imported. Returns
@@ -154,10 +154,10 @@ static const char *property_remark_text(const struct pcm_importer *p, const char
         return "haven has no equivalent";
 }
 
-static const char *clone_option_remark_text(const struct pcm_importer *p, const struct pcm_top_resource *u,
+static const char *clone_option_remark_text(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                             const char *name, const char *value)
 {
-        const struct import_item *nodes = u && u->item ? import_find_item(u->item, "nodes") : NULL;
+        const struct import_item *nodes = top && top->item ? import_find_item(top->item, "nodes") : NULL;
         int count = 0;
 
         if (text_has_word("master-max promoted-max master-node-max promoted-node-max", name))
@@ -175,8 +175,8 @@ static const char *clone_option_remark_text(const struct pcm_importer *p, const 
         for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
                 count++;
         if (atoi(value) == 0 || atoi(value) >= (nodes ? count : p->node_count) ||
-            (nodes && import_find_item(u->item, "instances")) ||
-            (u && !u->everywhere && !u->promotable && atoi(value) == 1))
+            (nodes && import_find_item(top->item, "instances")) ||
+            (top && !top->everywhere && !top->promotable && atoi(value) == 1))
                 return NULL;
         return "haven cannot limit the instances of a promotable clone, or of a clone with which other resources are colocated, "
                "and runs one on every node of the group; to run fewer instances, remove nodes from "
@@ -186,10 +186,10 @@ static const char *clone_option_remark_text(const struct pcm_importer *p, const 
 static const char *meta_attribute_remark_text(const struct pcm_importer *p, const struct directive *resource,
                                               const char *name, const char *value)
 {
-        const struct pcm_top_resource *u =
+        const struct pcm_top_resource *top =
                 arena_map_get(&p->top_resource_by_id, element_attribute(resource, "id"));
         bool device = element_is_stonith(resource) ||
-                      (u && !u->item && u->member && element_is_stonith(u->member->element));
+                      (top && !top->item && top->member && element_is_stonith(top->member->element));
 
         if (text_has_word(
                     "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate critical",
@@ -200,7 +200,7 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
         if (text_has_word(
                     "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique",
                     name))
-                return clone_option_remark_text(p, u, name, value);
+                return clone_option_remark_text(p, top, name, value);
         if (strcmp(name, "target-role") == 0)
                 return pcm_role_is_unpromoted(value)
                                ? "haven always promotes one instance of a promotable resource"

@@ -121,18 +121,18 @@ static void collect_nodes(struct pcm_importer *p)
                 p->location.file);
 }
 
-/* Adds the element `e` to the top-level resource `u`, descending into groups and clones. Afterwards,
- * `p->top_resource_by_id` maps the ID of `e` and of everything in it to `u`. */
-static void add_top_resource_member(struct pcm_importer *p, struct pcm_top_resource *u, struct directive *e,
+/* Adds the element `e` to the top-level resource `top`, descending into groups and clones. Afterwards,
+ * `p->top_resource_by_id` maps the ID of `e` and of everything in it to `top`. */
+static void add_top_resource_member(struct pcm_importer *p, struct pcm_top_resource *top, struct directive *e,
                                     const struct pcm_member *parent, int depth)
 {
         struct pcm_member *m = arena_alloc(&p->im->arena, sizeof(*m));
 
         *m = (struct pcm_member){.element = e, .parent = parent};
-        arena_map_put(&p->top_resource_by_id, element_attribute(e, "id"), u);
+        arena_map_put(&p->top_resource_by_id, element_attribute(e, "id"), top);
         if (element_has_name(e, "primitive")) {
-                *u->member_tail = m;
-                u->member_tail = &m->next;
+                *top->member_tail = m;
+                top->member_tail = &m->next;
                 return;
         }
         for (struct directive *c = e->first; c; c = c->next) {
@@ -142,7 +142,7 @@ static void add_top_resource_member(struct pcm_importer *p, struct pcm_top_resou
                 if (!refers && !element_has_name(c, "primitive") && !element_is_container(c))
                         continue;
                 if (member && !arena_map_get(&p->top_resource_by_id, id) && depth < NESTING_MAX)
-                        add_top_resource_member(p, u, member, m, depth + 1);
+                        add_top_resource_member(p, top, member, m, depth + 1);
                 else
                         import_add_remark(
                                 p->im, REMARK_UNSAFE, c->location, NULL,
@@ -158,14 +158,14 @@ static void add_top_resource(struct pcm_importer *p, struct directive *e, struct
 {
         if (arena_map_get(&p->top_resource_by_id, element_attribute(e, "id")))
                 return;
-        struct pcm_top_resource *u = arena_alloc(&p->im->arena, sizeof(*u));
-        u->id = element_attribute(e, "id");
-        u->element = e;
-        u->member_tail = &u->member;
-        **end = u;
-        *end = &u->next;
-        add_top_resource_member(p, u, e, NULL, 0);
-        pcm_read_resource_options(p, u);
+        struct pcm_top_resource *top = arena_alloc(&p->im->arena, sizeof(*top));
+        top->id = element_attribute(e, "id");
+        top->element = e;
+        top->member_tail = &top->member;
+        **end = top;
+        *end = &top->next;
+        add_top_resource_member(p, top, e, NULL, 0);
+        pcm_read_resource_options(p, top);
 }
 
 static void collect_top_resources(struct pcm_importer *p)
@@ -184,10 +184,10 @@ static void collect_top_resources(struct pcm_importer *p)
                                 add_top_resource(p, e, &end);
         int position = 0;
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                struct pcm_top_resource *u =
+                struct pcm_top_resource *top =
                         arena_map_get(&p->top_resource_by_id, element_attribute(e, "id"));
-                if (u && u->element == e)
-                        u->position = position++;
+                if (top && top->element == e)
+                        top->position = position++;
         }
 }
 
@@ -196,33 +196,33 @@ static bool belongs_in_haven_group(struct directive *e)
         return !element_is_stonith(e) && !element_is_sensor(e) && !element_is_remote(e);
 }
 
-bool pcm_needs_haven_group(const struct pcm_top_resource *u)
+bool pcm_needs_haven_group(const struct pcm_top_resource *top)
 {
-        for (const struct pcm_member *m = u->member; m; m = m->next)
+        for (const struct pcm_member *m = top->member; m; m = m->next)
                 if (belongs_in_haven_group(m->element))
                         return true;
         return false;
 }
 
-static void mark_resources_promotable(struct pcm_importer *p, const struct pcm_top_resource *u)
+static void mark_resources_promotable(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         int count = 0;
 
-        for (struct import_item *agent = u->item->first; agent; agent = agent->next)
+        for (struct import_item *agent = top->item->first; agent; agent = agent->next)
                 if (agent->is_section && ++count)
                         import_set_value(p->im, agent, "promotable", "yes");
         import_add_remark(
-                p->im, REMARK_CHANGED, u->element->location, u->item,
+                p->im, REMARK_CHANGED, top->element->location, top->item,
                 "resource %s is promoted on the active node of its group, and runs unpromoted on the other "
                 "nodes. For PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give "
                 "stronger guarantees",
-                u->id);
+                top->id);
         if (count > 1)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, u->item,
+                        p->im, REMARK_CHANGED, top->element->location, top->item,
                         "haven promotes the members of %s in their order, but starts their unpromoted instances independently; "
                         "check that no member needs an earlier one before it is promoted",
-                        u->id);
+                        top->id);
 }
 
 static bool has_only_addresses(const struct import_item *group)
@@ -237,86 +237,87 @@ static bool has_only_addresses(const struct import_item *group)
  * recovers any resource. With `arbiter fence`, haven does the same for all groups. With other arbiters
  * (quorum tiebreakers), haven waits for fencing only in groups with exclusive = data, so that setting is
  * added. A group of only virtual IPs does not need the setting if quorum requires a majority. */
-static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_top_resource *u, bool data)
+static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_top_resource *top, bool data)
 {
         bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
              majority = p->node_count % 2 || (p->arbiter && !fence_arbiter);
 
-        if (u->everywhere || p->node_count < 2)
+        if (top->everywhere || p->node_count < 2)
                 return;
         if (p->has_fencing || (p->has_watchdog && majority)) {
                 /* A group with DRBD cannot have exclusive = data. */
-                if (u->disk && !fence_arbiter)
+                if (top->disk && !fence_arbiter)
                         import_add_remark(
-                                p->im, REMARK_CHANGED, u->element->location, u->item,
+                                p->im, REMARK_CHANGED, top->element->location, top->item,
                                 "group %s does not wait for fencing, because haven keeps the former primary of its DRBD resource "
                                 "from completing writes; if the group also uses shared storage, move that to a group with 'exclusive = data'",
-                                u->item->title);
-                if (u->disk)
+                                top->item->title);
+                if (top->disk)
                         return;
                 /* Also set exclusive = data if a fence device uses unfencing, because only groups with that
                  * setting wait for their node to be unfenced. */
-                if ((!fence_arbiter && !(majority && has_only_addresses(u->item))) ||
-                    (p->has_unfencing && !has_only_addresses(u->item)))
-                        pcm_add_group_setting(p, u->item, "exclusive", "data", false);
+                if ((!fence_arbiter && !(majority && has_only_addresses(top->item))) ||
+                    (p->has_unfencing && !has_only_addresses(top->item)))
+                        pcm_add_group_setting(p, top->item, "exclusive", "data", false);
                 return;
         }
         if (!data)
                 return;
         if (!majority) {
-                pcm_add_group_setting(p, u->item, "accept-split", "yes", false);
+                pcm_add_group_setting(p, top->item, "accept-split", "yes", false);
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, u->item,
+                        p->im, REMARK_CHANGED, top->element->location, top->item,
                         "group %s has 'accept-split = yes': without fencing, a network partition can cause both sides to "
                         "write the group's data (split brain); add fence devices or a witness to prevent that",
-                        u->item->title);
+                        top->item->title);
         }
-        import_add_remark(p->im, REMARK_CHANGED, u->element->location, u->item,
+        import_add_remark(p->im, REMARK_CHANGED, top->element->location, top->item,
                           "group %s stores data, but the configuration has no fence device; if the "
                           "active node stops responding, failover %s for an operator to confirm with "
                           "'haven confirm-off' that the node is powered off",
-                          u->item->title, majority ? "waits" : "may have to wait");
+                          top->item->title, majority ? "waits" : "may have to wait");
 }
 
-static void convert_top_resource_to_group(struct pcm_importer *p, struct pcm_top_resource *u)
+static void convert_top_resource_to_group(struct pcm_importer *p, struct pcm_top_resource *top)
 {
-        bool data = u->disk || u->promotable;
+        bool data = top->disk || top->promotable;
 
-        u->item = import_add_section(p->im, NULL, "group", import_unique_name(p->im, "group", u->id));
-        u->item->comment = u->element->comment;
-        pcm_add_group_nodes(p, u);
-        if (u->everywhere)
-                import_set_value(p->im, u->item, "everywhere", "yes");
-        if (u->everywhere && u->clone_max > 0 && u->clone_max < u->node_count && !u->colocated_dependents)
-                import_set_value(p->im, u->item, "instances", "%d", u->clone_max);
-        if (element_has_name(u->element, "clone") && !u->promotable && !u->everywhere)
-                import_add_remark(p->im, REMARK_CHANGED, u->element->location, u->item,
+        top->item = import_add_section(p->im, NULL, "group", import_unique_name(p->im, "group", top->id));
+        top->item->comment = top->element->comment;
+        pcm_add_group_nodes(p, top);
+        if (top->everywhere)
+                import_set_value(p->im, top->item, "everywhere", "yes");
+        if (top->everywhere && top->clone_max > 0 && top->clone_max < top->node_count &&
+            !top->colocated_dependents)
+                import_set_value(p->im, top->item, "instances", "%d", top->clone_max);
+        if (element_has_name(top->element, "clone") && !top->promotable && !top->everywhere)
+                import_add_remark(p->im, REMARK_CHANGED, top->element->location, top->item,
                                   "clone %s has clone-max = 1, so it became a group that runs on one node",
-                                  u->id);
-        pcm_convert_resource_options(p, u);
-        pcm_convert_on_fail(p, u);
-        pcm_convert_load(p, u);
-        if (u->disk)
-                pcm_convert_drbd_disk(p, u);
-        for (const struct pcm_member *m = u->disk && u->promotable ? NULL : u->member; m; m = m->next)
+                                  top->id);
+        pcm_convert_resource_options(p, top);
+        pcm_convert_on_fail(p, top);
+        pcm_convert_load(p, top);
+        if (top->disk)
+                pcm_convert_drbd_disk(p, top);
+        for (const struct pcm_member *m = top->disk && top->promotable ? NULL : top->member; m; m = m->next)
                 if (belongs_in_haven_group(m->element))
-                        pcm_convert_resource(p, u, m->element, &data);
-        if (u->promotable && !u->disk)
-                mark_resources_promotable(p, u);
-        pcm_convert_optional_members(p, u);
-        data |= pcm_convert_migration(p, u);
-        set_split_brain_protection(p, u, data);
+                        pcm_convert_resource(p, top, m->element, &data);
+        if (top->promotable && !top->disk)
+                mark_resources_promotable(p, top);
+        pcm_convert_optional_members(p, top);
+        data |= pcm_convert_migration(p, top);
+        set_split_brain_protection(p, top, data);
 }
 
-/* Returns why the top-level Pacemaker resource `u` cannot become a haven group, or NULL if it can. */
-static const char *unsupported_resource_reason(const struct pcm_top_resource *u)
+/* Returns why the top-level Pacemaker resource `top` cannot become a haven group, or NULL if it can. */
+static const char *unsupported_resource_reason(const struct pcm_top_resource *top)
 {
-        if (element_has_name(u->element, "bundle"))
+        if (element_has_name(top->element, "bundle"))
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
-        for (const struct pcm_member *m = u->promotable ? u->member : NULL; m; m = m->next)
+        for (const struct pcm_member *m = top->promotable ? top->member : NULL; m; m = m->next)
                 if (strcmp(element_attribute(m->element, "class"), "ocf") != 0)
                         return "haven supports a promotable clone only if the clone consists of OCF resources";
-        if (!u->node_count)
+        if (!top->node_count)
                 return "no node of the new configuration satisfies its constraints and its utilization "
                        "requirements; if Pacemaker runs the resource, add a group for it by hand";
         return NULL;
@@ -328,69 +329,69 @@ static const char *unsupported_resource_reason(const struct pcm_top_resource *u)
 
 static bool reject_if_too_many_resources(struct pcm_importer *p)
 {
-        const struct pcm_top_resource *u = p->unit;
+        const struct pcm_top_resource *top = p->unit;
 
-        for (int i = 0; u && i < TOP_RESOURCES_MAX; i++)
-                u = u->next;
-        if (u)
+        for (int i = 0; top && i < TOP_RESOURCES_MAX; i++)
+                top = top->next;
+        if (top)
                 import_reject_input(
-                        p->im, u->element->location,
+                        p->im, top->element->location,
                         "too many resources: the import accepts at most %d top-level resources, and a haven "
                         "cluster has at most %d groups; divide the configuration",
                         TOP_RESOURCES_MAX, GROUPS_MAX);
-        return u != NULL;
+        return top != NULL;
 }
 
 /* A group keeps its addresses until its promotable resources have been demoted. A dependent group would stop first. */
-static void merge_addresses_into_clone(struct pcm_importer *p, struct pcm_top_resource *u)
+static void merge_addresses_into_clone(struct pcm_importer *p, struct pcm_top_resource *top)
 {
         bool data = false;
 
-        for (const struct pcm_member *m = u->member; m; m = m->next)
-                pcm_convert_resource(p, u, m->element, &data);
+        for (const struct pcm_member *m = top->member; m; m = m->next)
+                pcm_convert_resource(p, top, m->element, &data);
         import_add_remark(
-                p->im, REMARK_CHANGED, u->element->location, u->item,
+                p->im, REMARK_CHANGED, top->element->location, top->item,
                 "resource %.100s became part of group %s, because its addresses must stay until the demotion has ended",
-                u->id, u->item->title);
+                top->id, top->item->title);
 }
 
 static void convert_top_resources(struct pcm_importer *p)
 {
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
-                const char *why = unsupported_resource_reason(u);
+        for (struct pcm_top_resource *top = p->unit; top; top = top->next) {
+                const char *why = unsupported_resource_reason(top);
                 bool is_group = false;
                 if (why)
-                        pcm_set_skip_reason(p, u->element, "%s", why);
-                for (const struct pcm_member *m = u->member; m; m = m->next) {
+                        pcm_set_skip_reason(p, top->element, "%s", why);
+                for (const struct pcm_member *m = top->member; m; m = m->next) {
                         if (element_is_stonith(m->element) || element_is_remote(m->element))
                                 continue;
                         if (element_is_sensor(m->element))
                                 pcm_convert_sensor(p, m->element);
-                        else if (why && m->element == u->element)
+                        else if (why && m->element == top->element)
                                 continue;
                         else if (why)
                                 pcm_set_skip_reason(p, m->element,
-                                                    "it is part of %s, which cannot be imported: %s", u->id,
+                                                    "it is part of %s, which cannot be imported: %s", top->id,
                                                     why);
                         else
                                 is_group = true;
                 }
-                if (is_group && pcm_can_merge_addresses(u) &&
-                    !unsupported_resource_reason(u->stops_after_demotion) &&
-                    pcm_needs_haven_group(u->stops_after_demotion))
-                        u->merged_into = u->stops_after_demotion;
-                if (is_group && !u->merged_into)
-                        convert_top_resource_to_group(p, u);
+                if (is_group && pcm_can_merge_addresses(top) &&
+                    !unsupported_resource_reason(top->stops_after_demotion) &&
+                    pcm_needs_haven_group(top->stops_after_demotion))
+                        top->merged_into = top->stops_after_demotion;
+                if (is_group && !top->merged_into)
+                        convert_top_resource_to_group(p, top);
         }
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
-                if (u->merged_into)
-                        u->item = u->merged_into->item;
-                if (u->merged_into && !u->promotable)
-                        merge_addresses_into_clone(p, u);
+        for (struct pcm_top_resource *top = p->unit; top; top = top->next) {
+                if (top->merged_into)
+                        top->item = top->merged_into->item;
+                if (top->merged_into && !top->promotable)
+                        merge_addresses_into_clone(p, top);
         }
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
-                if (u->item && !u->merged_into)
-                        pcm_convert_initial_state(p, u);
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next)
+                if (top->item && !top->merged_into)
+                        pcm_convert_initial_state(p, top);
 }
 
 static const struct skip_reason skip_reasons[] = {
@@ -530,9 +531,9 @@ void import_pacemaker(struct import *im, int count, char *const *word)
          * banned nodes back into the `nodes` lists and excludes them with `require` instead, which
          * pcm_audit_import() would misreport as a lost ban. */
         pcm_audit_import(&p);
-        for (const struct pcm_top_resource *u = p.unit; u; u = u->next)
-                if (u->item && !u->merged_into)
-                        pcm_add_require_and_prefer(&p, u);
+        for (const struct pcm_top_resource *top = p.unit; top; top = top->next)
+                if (top->item && !top->merged_into)
+                        pcm_add_require_and_prefer(&p, top);
         pcm_report_unimported_options(&p);
         pcm_split_dependent_members(&p);
         mark_known_elements_used(&p);

@@ -216,9 +216,9 @@ struct pcm_importer {
 
 /* pacemaker.c */
 int pcm_find_node(const struct pcm_importer *p, const char *uname);
-/* Returns true if `u` contains a primitive that becomes a resource of a haven group. Fence devices, remote
+/* Returns true if `top` contains a primitive that becomes a resource of a haven group. Fence devices, remote
  * nodes and monitoring resources such as ping do not. */
-bool pcm_needs_haven_group(const struct pcm_top_resource *u);
+bool pcm_needs_haven_group(const struct pcm_top_resource *top);
 /* Records why the element `e` was not translated. Nothing is reported yet: pcm_audit_import() decides later
  * whether the omission matters, and then uses this text. */
 void pcm_set_skip_reason(struct pcm_importer *p, const struct directive *e, const char *format, ...)
@@ -238,23 +238,23 @@ const char *pcm_fencing_property(const struct pcm_importer *p, const char *name)
  * rsc_defaults. */
 const char *pcm_meta_attribute(const struct pcm_importer *p, const struct pcm_member *m, const char *name);
 const char *pcm_operation_default(const struct pcm_importer *p, const char *name);
-void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_resource *u);
-void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *u);
+void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_resource *top);
+void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *top);
 void pcm_report_unimported_options(struct pcm_importer *p);
 
 /* members.c */
 /* Returns whether haven.conf accepts the settings `optional` and `stopped` for the member. */
-bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *u,
+bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *top,
                             const struct pcm_member *m);
 /* Returns the section that was generated for the member, or NULL. */
-struct import_item *pcm_member_section(const struct pcm_top_resource *u, const struct pcm_member *m);
-void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_resource *u);
+struct import_item *pcm_member_section(const struct pcm_top_resource *top, const struct pcm_member *m);
+void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_resource *top);
 /* Gives each service that follows the first service, the addresses and the data of a Pacemaker group its own
  * haven group. Such a member still causes a failover, but cannot keep the earlier ones stopped. Call this
  * function last, because the other steps assume one group for each top-level resource. */
 void pcm_split_dependent_members(struct pcm_importer *p);
 /* Returns whether the member becomes optional because of on-fail = ignore (operations.c). */
-bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *u,
+bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                 const struct pcm_member *m);
 
 /* expand.c */
@@ -292,7 +292,7 @@ void pcm_read_initial_states(struct pcm_importer *p);
 /* marks resources that depend on a stopped one; call after pcm_compute_location_scores() */
 void pcm_mark_blocked_dependents(struct pcm_importer *p);
 /* Sets the group's 'initial-state'. Call after all groups have been generated. */
-void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *u);
+void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *top);
 
 /* Computes the ordered node list of each group by simulating Pacemaker's scheduler. Call after
  * pcm_compute_location_scores(). Defined in scheduler_simulation.c. */
@@ -300,7 +300,7 @@ void pcm_compute_node_lists(struct pcm_importer *p);
 
 /* utilization.c */
 void pcm_convert_capacities(struct pcm_importer *p); /* call before pcm_compute_location_scores() */
-void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *u);
+void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *top);
 /* sets each group's 'priority'; call after pcm_convert_constraints() */
 void pcm_convert_priorities(struct pcm_importer *p);
 void pcm_report_ignored_utilization(struct pcm_importer *p, const struct directive *pair, const char *id);
@@ -312,29 +312,29 @@ const char *pcm_operation_option(const struct pcm_importer *p, struct directive 
 void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struct directive *e);
 /* Imports allow-migrate. Returns true if the resource will use live migration. The caller then treats the
  * group as having data that two nodes must never use at once. */
-bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *u);
-void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *u);
+bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *top);
+void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *top);
 
 /* location.c */
 /* Computes each resource's score on each node from the location constraints. Call after
  * pcm_build_constraint_graph(). */
 void pcm_compute_location_scores(struct pcm_importer *p);
-void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_top_resource *u);
-/* Returns whether `id` names a member of the Pacemaker resource group `u` other than the first. */
-bool pcm_is_non_first_member(const struct pcm_top_resource *u, const char *id);
+void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_top_resource *top);
+/* Returns whether `id` names a member of the Pacemaker resource group `top` other than the first. */
+bool pcm_is_non_first_member(const struct pcm_top_resource *top, const char *id);
 void pcm_report_score_ties(struct pcm_importer *p);
-void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_resource *u);
+void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_resource *top);
 
 /* constraints.c */
 /* records the order and colocation constraints; call before the groups are generated */
 void pcm_build_constraint_graph(struct pcm_importer *p);
 /* writes the order and colocation constraints as group settings; call after the groups are generated */
-/* Returns true if `u` consists of addresses that must stay during the demotion of a promotable clone, and depend on nothing but its promoted instance. */
-bool pcm_can_merge_addresses(const struct pcm_top_resource *u);
+/* Returns true if `top` consists of addresses that must stay during the demotion of a promotable clone, and depend on nothing but its promoted instance. */
+bool pcm_can_merge_addresses(const struct pcm_top_resource *top);
 void pcm_convert_constraints(struct pcm_importer *p);
 
 /* resource.c */
-void pcm_convert_resource(struct pcm_importer *p, const struct pcm_top_resource *u, struct directive *e,
+void pcm_convert_resource(struct pcm_importer *p, const struct pcm_top_resource *top, struct directive *e,
                           bool *ret_data);
 
 /* Generates all `fence` sections and the arbiter (quorum tiebreaker). Defined in fencing.c. */
@@ -343,7 +343,7 @@ void pcm_convert_fencing(struct pcm_importer *p);
 /* drbd.c */
 /* merges DRBD clones into the groups that use them; call after pcm_build_constraint_graph() */
 void pcm_assign_drbd_disks(struct pcm_importer *p);
-void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *u);
+void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *top);
 struct directive *pcm_disk_element(const struct pcm_disk *disk);
 /* If the path `device` refers to the DRBD device of `disk`, directly or through a udev link or alias, returns
  * the canonical path, such as /dev/drbd0. Otherwise returns NULL. */

@@ -115,17 +115,17 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
 
 /* Imports a Filesystem resource on the group's DRBD device as a `filesystem`, which haven mounts itself.
  * Returns false for any other resource. */
-static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_top_resource *u,
+static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_top_resource *top,
                                     struct directive *e)
 {
         static const char *const known[] = {"device", "directory", "fstype", "options", NULL};
-        const char *device = pcm_canonical_drbd_device(u->disk, element_parameter(e, "device")),
+        const char *device = pcm_canonical_drbd_device(top->disk, element_parameter(e, "device")),
                    *directory = element_parameter(e, "directory"), *type = element_parameter(e, "fstype"),
                    *options = element_parameter(e, "options");
 
         if (strcmp(element_attribute(e, "type"), "Filesystem") != 0 || !device || !directory)
                 return false;
-        struct import_item *f = import_add_section(p->im, u->item, "filesystem", directory);
+        struct import_item *f = import_add_section(p->im, top->item, "filesystem", directory);
         import_set_value(p->im, f, "device", "%s", device);
         if (type && strcmp(type, "auto") != 0)
                 import_set_value(p->im, f, "type", "%s", type);
@@ -136,10 +136,10 @@ static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_top
         return true;
 }
 
-static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resource *u, struct directive *e,
+static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resource *top, struct directive *e,
                               bool *ret_data)
 {
-        struct import_item *group = u->item;
+        struct import_item *group = top->item;
         const char *kind = element_attribute(e, "class"), *type = element_attribute(e, "type");
 
         if (*element_attribute(e, "template")) {
@@ -149,18 +149,18 @@ static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resou
                         element_attribute(e, "template"));
                 return;
         }
-        if (u->everywhere && strcmp(type, "IPaddr2") == 0) {
+        if (top->everywhere && strcmp(type, "IPaddr2") == 0) {
                 pcm_set_skip_reason(
                         p, e,
                         "a cloned IPaddr2 resource shares its address among the nodes, which haven does not support; use a "
                         "'director' section for load balancing");
                 return;
         }
-        if (element_is_address(e) && !u->everywhere && !u->promotable) {
+        if (element_is_address(e) && !top->everywhere && !top->promotable) {
                 convert_address(p, group, e);
                 return;
         }
-        if (strcmp(kind, "ocf") == 0 && convert_drbd_filesystem(p, u, e))
+        if (strcmp(kind, "ocf") == 0 && convert_drbd_filesystem(p, top, e))
                 return;
         if (strcmp(kind, "ocf") == 0) {
                 convert_ocf_resource(p, group, e, ret_data);
@@ -178,13 +178,13 @@ static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resou
         }
 }
 
-void pcm_convert_resource(struct pcm_importer *p, const struct pcm_top_resource *u, struct directive *e,
+void pcm_convert_resource(struct pcm_importer *p, const struct pcm_top_resource *top, struct directive *e,
                           bool *ret_data)
 {
-        struct import_item *group = u->item;
+        struct import_item *group = top->item;
         const struct import_item *before = group->last;
 
-        convert_primitive(p, u, e, ret_data);
+        convert_primitive(p, top, e, ret_data);
         if (group->last == before)
                 return;
         group->last->origin = e;

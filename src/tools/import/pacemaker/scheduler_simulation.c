@@ -49,16 +49,16 @@ static double add_scores(double a, double b)
                                                       : fmax(SCORE_MINUS_INFINITY, fmin(a + b, PCM_INFINITY));
 }
 
-static int current_node(const struct scheduler_run *r, const struct pcm_top_resource *u)
+static int current_node(const struct scheduler_run *r, const struct pcm_top_resource *top)
 {
-        return r->previous ? r->previous[u->position].active : -1;
+        return r->previous ? r->previous[top->position].active : -1;
 }
 
-static double base_node_score(const struct scheduler_run *r, const struct pcm_top_resource *u, int node)
+static double base_node_score(const struct scheduler_run *r, const struct pcm_top_resource *top, int node)
 {
         return r->absent & 1U << node
                        ? SCORE_MINUS_INFINITY
-                       : add_scores(u->score[node], node == current_node(r, u) ? u->stickiness : 0);
+                       : add_scores(top->score[node], node == current_node(r, top) ? top->stickiness : 0);
 }
 
 static bool has_usable_node(const struct scheduler_run *r, const double *weight)
@@ -69,14 +69,14 @@ static bool has_usable_node(const struct scheduler_run *r, const double *weight)
         return false;
 }
 
-/* Adds to each node's entry in `weight` the scores of the resources that are colocated with `u`, directly or
+/* Adds to each node's entry in `weight` the scores of the resources that are colocated with `top`, directly or
  * indirectly. `root` is the resource that is being placed. A colocated resource is ignored if its scores
  * would leave no usable node. */
 static void merge_dependent_scores(struct scheduler_run *r, struct pcm_top_resource *root,
-                                   struct pcm_top_resource *u, double sign, double *weight)
+                                   struct pcm_top_resource *top, double sign, double *weight)
 {
-        u->visit_id = r->importer->visit_id;
-        for (const struct pcm_colocation *c = u->dependents; c; c = c->next_dependent) {
+        top->visit_id = r->importer->visit_id;
+        for (const struct pcm_colocation *c = top->dependents; c; c = c->next_dependent) {
                 double factor = sign * add_scores(c->score, 0) / PCM_INFINITY, work[NODES_MAX];
                 if (c->dependent->visit_id == r->importer->visit_id || c->with_unpromoted ||
                     c->dependent->stopped)
@@ -129,34 +129,35 @@ static bool is_better_node(const struct scheduler_run *r, const double *weight, 
         return strcmp(r->importer->uname[a], r->importer->uname[b]) < 0;
 }
 
-/* Places one more instance of the resource `u` on the best node in the bit mask `among`. Returns that node,
+/* Places one more instance of the resource `top` on the best node in the bit mask `among`. Returns that node,
  * or -1 if none is usable. */
-static int place_instance(struct scheduler_run *r, const struct pcm_top_resource *u, unsigned among)
+static int place_instance(struct scheduler_run *r, const struct pcm_top_resource *top, unsigned among)
 {
-        struct resource_placement *s = &r->placement[u->position];
+        struct resource_placement *s = &r->placement[top->position];
         int best = -1;
 
         for (int n = 0; n < r->importer->node_count; n++)
-                if (among & ~s->running_on & 1U << n && s->weight[n] >= 0 && u->load <= r->free_capacity[n] &&
-                    (best < 0 || is_better_node(r, s->weight, current_node(r, u), n, best)))
+                if (among & ~s->running_on & 1U << n && s->weight[n] >= 0 &&
+                    top->load <= r->free_capacity[n] &&
+                    (best < 0 || is_better_node(r, s->weight, current_node(r, top), n, best)))
                         best = n;
         if (best < 0)
                 return -1;
         s->instance_number[best] =
-                r->previous && r->previous[u->position].running_on & 1U << best
-                        ? r->previous[u->position].instance_number[best]
+                r->previous && r->previous[top->position].running_on & 1U << best
+                        ? r->previous[top->position].instance_number[best]
                         : (r->previous ? NODES_MAX : 0) + __builtin_popcount(s->running_on);
         s->running_on |= 1U << best;
-        r->count[best] += s->idle ? 0 : u->active_members;
-        r->free_capacity[best] -= s->idle ? 0 : u->load;
+        r->count[best] += s->idle ? 0 : top->active_members;
+        r->free_capacity[best] -= s->idle ? 0 : top->load;
         return best;
 }
 
-static void choose_promoted_node(struct scheduler_run *r, struct pcm_top_resource *u)
+static void choose_promoted_node(struct scheduler_run *r, struct pcm_top_resource *top)
 {
-        struct resource_placement *s = &r->placement[u->position];
+        struct resource_placement *s = &r->placement[top->position];
 
-        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
+        for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary)
                 if (c->dependent_promoted)
                         apply_colocation(r, c, s->weight);
         for (int n = 0; n < r->importer->node_count; n++) {
@@ -164,24 +165,25 @@ static void choose_promoted_node(struct scheduler_run *r, struct pcm_top_resourc
                 if (!(s->running_on & 1U << n) || s->weight[n] < 0)
                         continue;
                 if (best < 0 || s->weight[n] > s->weight[best] ||
-                    (s->weight[n] == s->weight[best] && best != current_node(r, u) &&
-                     (n == current_node(r, u) || s->instance_number[n] < s->instance_number[best])))
+                    (s->weight[n] == s->weight[best] && best != current_node(r, top) &&
+                     (n == current_node(r, top) || s->instance_number[n] < s->instance_number[best])))
                         s->active = n;
         }
 }
 
-static void place_resource(struct scheduler_run *r, struct pcm_top_resource *u)
+static void place_resource(struct scheduler_run *r, struct pcm_top_resource *top)
 {
-        struct resource_placement *s = &r->placement[u->position];
+        struct resource_placement *s = &r->placement[top->position];
 
         if (s->visited)
                 return;
-        *s = (struct resource_placement){.visited = true, .active = -1, .idle = u->stopped || u->unmanaged};
+        *s = (struct resource_placement){
+                .visited = true, .active = -1, .idle = top->stopped || top->unmanaged};
         for (int n = 0; n < r->importer->node_count; n++)
-                s->weight[n] = u->promotable && !(r->absent & 1U << n)
-                                       ? add_scores(u->score[n], PROMOTION_SCORE)
-                                       : base_node_score(r, u, n);
-        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
+                s->weight[n] = top->promotable && !(r->absent & 1U << n)
+                                       ? add_scores(top->score[n], PROMOTION_SCORE)
+                                       : base_node_score(r, top, n);
+        for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary) {
                 place_resource(r, c->primary);
                 s->idle |= c->score == INFINITY && r->placement[c->primary->position].idle;
                 if (!c->dependent_promoted &&
@@ -189,17 +191,17 @@ static void place_resource(struct scheduler_run *r, struct pcm_top_resource *u)
                         apply_colocation(r, c, s->weight);
         }
         r->importer->visit_id++;
-        merge_dependent_scores(r, u, u, 1, s->weight);
-        if (!u->promotable && !u->everywhere) {
-                s->active = place_instance(r, u, ~0U);
+        merge_dependent_scores(r, top, top, 1, s->weight);
+        if (!top->promotable && !top->everywhere) {
+                s->active = place_instance(r, top, ~0U);
                 return;
         }
-        unsigned running = r->previous ? r->previous[u->position].running_on : 0;
-        for (int i = 0; i < u->clone_max; i++)
-                if (place_instance(r, u, running) < 0)
-                        place_instance(r, u, ~0U);
-        if (u->promotable)
-                choose_promoted_node(r, u);
+        unsigned running = r->previous ? r->previous[top->position].running_on : 0;
+        for (int i = 0; i < top->clone_max; i++)
+                if (place_instance(r, top, running) < 0)
+                        place_instance(r, top, ~0U);
+        if (top->promotable)
+                choose_promoted_node(r, top);
 }
 
 static const struct resource_placement *simulate_placement(struct pcm_importer *p,
@@ -225,98 +227,99 @@ static const struct resource_placement *simulate_placement(struct pcm_importer *
 
 /* --- from the outcomes to a list of nodes --- */
 
-static void append_node(struct pcm_top_resource *u, int node)
+static void append_node(struct pcm_top_resource *top, int node)
 {
-        for (int i = 0; i < u->node_count; i++)
-                if (u->node[i] == node)
+        for (int i = 0; i < top->node_count; i++)
+                if (top->node[i] == node)
                         return;
-        if (node >= 0 && u->score[node] != -INFINITY)
-                u->node[u->node_count++] = node;
+        if (node >= 0 && top->score[node] != -INFINITY)
+                top->node[top->node_count++] = node;
 }
 
-/* Appends the nodes in the bit mask `among` to the node list of `u`, highest score (`weight`) first. Nodes
+/* Appends the nodes in the bit mask `among` to the node list of `top`, highest score (`weight`) first. Nodes
  * with equal weights stay in file order. */
-static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_top_resource *u,
+static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_top_resource *top,
                                    const double *weight, unsigned among)
 {
         for (among &= (1U << p->node_count) - 1; among;) {
                 int best = __builtin_ctz(among);
                 for (int n = 0; n < p->node_count; n++)
                         best = among & 1U << n && weight[n] > weight[best] ? n : best;
-                append_node(u, best);
+                append_node(top, best);
                 among &= ~(1U << best);
         }
 }
 
-/* Builds the ordered node list of `u`: first the node that Pacemaker would choose in a healthy cluster, then
+/* Builds the ordered node list of `top`: first the node that Pacemaker would choose in a healthy cluster, then
  * the failover target, then the other usable nodes. Pacemaker does not use a node whose total score is
  * negative, even if that score is finite. */
-static void build_node_list(const struct pcm_importer *p, struct pcm_top_resource *u,
+static void build_node_list(const struct pcm_importer *p, struct pcm_top_resource *top,
                             const struct resource_placement *healthy,
                             const struct resource_placement *const *without)
 {
-        const struct resource_placement *s = &healthy[u->position];
+        const struct resource_placement *s = &healthy[top->position];
         unsigned usable = 0, spare = 0;
 
         for (int n = 0; n < p->node_count; n++) {
-                usable |= u->score[n] >= 0 ? 1U << n : 0;
-                spare |= without[n][u->position].running_on;
+                usable |= top->score[n] >= 0 ? 1U << n : 0;
+                spare |= without[n][top->position].running_on;
         }
-        append_node(u, s->active);
+        append_node(top, s->active);
         if (s->active >= 0)
-                append_node(u, without[s->active][u->position].active);
-        append_nodes_by_weight(p, u, s->weight, s->running_on);
-        if (u->everywhere || u->promotable)
-                append_nodes_by_weight(p, u, s->weight, spare);
-        append_nodes_by_weight(p, u, s->weight, usable | spare);
+                append_node(top, without[s->active][top->position].active);
+        append_nodes_by_weight(p, top, s->weight, s->running_on);
+        if (top->everywhere || top->promotable)
+                append_nodes_by_weight(p, top, s->weight, spare);
+        append_nodes_by_weight(p, top, s->weight, usable | spare);
 }
 
-/* Sets `u->placement_warning` to describe the first predicted behavior of Pacemaker that an ordered list of
+/* Sets `top->placement_warning` to describe the first predicted behavior of Pacemaker that an ordered list of
  * nodes cannot reproduce. `healthy` is the placement with all nodes online, and without[n] is the placement
  * after node n has failed. */
-static void find_placement_deviation(const struct pcm_importer *p, struct pcm_top_resource *u,
+static void find_placement_deviation(const struct pcm_importer *p, struct pcm_top_resource *top,
                                      const struct resource_placement *healthy,
                                      const struct resource_placement *const *without, unsigned standby)
 {
-        const struct resource_placement *s = &healthy[u->position];
+        const struct resource_placement *s = &healthy[top->position];
         int usable = 0;
 
-        for (int i = 0; i < u->node_count; i++)
-                usable += !(standby & 1U << u->node[i]);
+        for (int i = 0; i < top->node_count; i++)
+                usable += !(standby & 1U << top->node[i]);
         if (!usable)
                 return;
-        if (u->everywhere ? !s->running_on : s->active < 0) {
-                u->placement_warning =
+        if (top->everywhere ? !s->running_on : s->active < 0) {
+                top->placement_warning =
                         "Pacemaker would find no node for the resource even with all nodes online";
                 return;
         }
-        for (int n = 0; n < p->node_count && !u->placement_warning && !u->everywhere; n++) {
-                int to = without[n][u->position].active;
+        for (int n = 0; n < p->node_count && !top->placement_warning && !top->everywhere; n++) {
+                int to = without[n][top->position].active;
                 /* Set if a mandatory colocation or anti-colocation can explain why the resource moves or
                  * stops. haven's 'with' and 'apart' settings reproduce that, so no warning is needed. */
                 bool yields = false;
-                for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
+                for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary)
                         yields |= c->score < 0 ? isinf(c->score)
                                                : isinf(c->score) &&
                                                          without[n][c->primary->position].active == to &&
                                                          !c->primary->everywhere;
                 if (n != s->active && to >= 0 && to != s->active && !yields)
-                        u->placement_warning = arena_format(
+                        top->placement_warning = arena_format(
                                 &p->im->arena,
                                 "if node %s fails, Pacemaker would move the resource from %s to %s",
                                 p->node[n], p->node[s->active], p->node[to]);
                 else if (to < 0 && usable > 1 && !yields)
-                        u->placement_warning = arena_format(
+                        top->placement_warning = arena_format(
                                 &p->im->arena, "if node %s fails, Pacemaker would stop the resource",
                                 p->node[n]);
         }
 }
 
-static bool has_equal_weights(const struct pcm_top_resource *u, const struct resource_placement *s)
+static bool has_equal_weights(const struct pcm_top_resource *top, const struct resource_placement *s)
 {
-        for (int i = 0; i < u->node_count && (!u->everywhere || u->clone_max < u->node_count); i++)
+        for (int i = 0; i < top->node_count && (!top->everywhere || top->clone_max < top->node_count); i++)
                 for (int k = 0; k < i; k++)
-                        if (s->weight[u->node[i]] >= 0 && s->weight[u->node[i]] == s->weight[u->node[k]])
+                        if (s->weight[top->node[i]] >= 0 &&
+                            s->weight[top->node[i]] == s->weight[top->node[k]])
                                 return true;
         return false;
 }
@@ -341,15 +344,15 @@ static void predict_node_lists(struct pcm_importer *p, struct pcm_top_resource *
                 without[n] = simulate_placement(p, unit, count, healthy, standby | 1U << n);
                 back[n] = simulate_placement(p, unit, count, without[n], standby);
         }
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
-                int home = healthy[u->position].active;
-                build_node_list(p, u, healthy, without);
-                if (!u->placement_warning && !healthy[u->position].idle)
-                        find_placement_deviation(p, u, healthy, without, standby);
-                u->has_score_tie |= has_equal_weights(u, &cold[u->position]) ||
-                                    (home >= 0 && has_equal_weights(u, &without[home][u->position]));
-                u->no_failback |= (u->has_sticky_dependent || u->stickiness > 0) && home >= 0 &&
-                                  back[home][u->position].active != home;
+        for (struct pcm_top_resource *top = p->unit; top; top = top->next) {
+                int home = healthy[top->position].active;
+                build_node_list(p, top, healthy, without);
+                if (!top->placement_warning && !healthy[top->position].idle)
+                        find_placement_deviation(p, top, healthy, without, standby);
+                top->has_score_tie |= has_equal_weights(top, &cold[top->position]) ||
+                                      (home >= 0 && has_equal_weights(top, &without[home][top->position]));
+                top->no_failback |= (top->has_sticky_dependent || top->stickiness > 0) && home >= 0 &&
+                                    back[home][top->position].active != home;
         }
 }
 
@@ -368,17 +371,17 @@ static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_top_reso
         }
         predict_node_lists(p, unit, count, p->standby);
         for (int i = 0; i < count; i++) {
-                struct pcm_top_resource *u = unit[i];
+                struct pcm_top_resource *top = unit[i];
                 int now[NODES_MAX], left = 0, used = 0;
-                for (int k = 0; k < u->node_count; k++)
-                        if (!(p->standby & 1U << u->node[k]))
-                                now[left++] = u->node[k];
-                u->node_count = 0;
+                for (int k = 0; k < top->node_count; k++)
+                        if (!(p->standby & 1U << top->node[k]))
+                                now[left++] = top->node[k];
+                top->node_count = 0;
                 for (int k = 0; k < length[i]; k++)
-                        append_node(u, p->standby & 1U << online[i][k] || used == left ? online[i][k]
-                                                                                       : now[used++]);
+                        append_node(top, p->standby & 1U << online[i][k] || used == left ? online[i][k]
+                                                                                         : now[used++]);
                 while (used < left)
-                        append_node(u, now[used++]);
+                        append_node(top, now[used++]);
         }
 }
 
@@ -387,14 +390,14 @@ void pcm_compute_node_lists(struct pcm_importer *p)
         struct pcm_top_resource *unit[SIMULATED_RESOURCES_MAX] = {0};
         int count = 0;
 
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
+        for (struct pcm_top_resource *top = p->unit; top; top = top->next)
                 if (count++ < SIMULATED_RESOURCES_MAX)
-                        unit[count - 1] = u;
+                        unit[count - 1] = top;
         /* There are far more resources than haven allows groups. Skip the simulation, and order the nodes by
          * location score alone. */
         if (count > SIMULATED_RESOURCES_MAX) {
-                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
-                        append_nodes_by_weight(p, u, u->score, ~0U);
+                for (struct pcm_top_resource *top = p->unit; top; top = top->next)
+                        append_nodes_by_weight(p, top, top->score, ~0U);
                 return;
         }
         qsort(unit, (size_t)count, sizeof(struct pcm_top_resource *), compare_by_priority);

@@ -17,11 +17,11 @@ static long long get_utilization(struct directive *e, const char *name)
         return value && atoi(value) > 0 ? atoi(value) : 0;
 }
 
-static long long compute_resource_load(const struct pcm_top_resource *u, const char *name)
+static long long compute_resource_load(const struct pcm_top_resource *top, const char *name)
 {
         long long load = 0;
 
-        for (const struct pcm_member *m = u->member; m; m = m->next) {
+        for (const struct pcm_member *m = top->member; m; m = m->next) {
                 const struct pcm_member *source = m;
                 while (source->parent && !element_nvpair_value(source->element, "utilization", name))
                         source = source->parent;
@@ -37,8 +37,8 @@ static double load_to_capacity_ratio(const struct pcm_importer *p, const char *n
 {
         double load = 0, minimum = INFINITY;
 
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
-                load += (double)compute_resource_load(u, name);
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next)
+                load += (double)compute_resource_load(top, name);
         for (int n = 0; n < p->node_count; n++)
                 minimum = fmin(minimum, (double)get_utilization(p->node_element[n], name));
         return load / fmax(minimum, 0.5);
@@ -46,8 +46,8 @@ static double load_to_capacity_ratio(const struct pcm_importer *p, const char *n
 
 static bool is_utilization_in_range(const struct pcm_importer *p, const char *name)
 {
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
-                if (compute_resource_load(u, name) > LOAD_MAX)
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next)
+                if (compute_resource_load(top, name) > LOAD_MAX)
                         return false;
         for (int n = 0; n < p->node_count; n++)
                 if (get_utilization(p->node_element[n], name) > CAPACITY_MAX)
@@ -91,19 +91,19 @@ void pcm_convert_capacities(struct pcm_importer *p)
                 if (p->capacity[n])
                         import_set_value(p->im, p->node_item[n], "capacity", "%lld", p->capacity[n]);
         }
-        for (struct pcm_top_resource *u = p->unit; u && p->load_attribute; u = u->next) {
-                u->load = compute_resource_load(u, p->load_attribute);
+        for (struct pcm_top_resource *top = p->unit; top && p->load_attribute; top = top->next) {
+                top->load = compute_resource_load(top, p->load_attribute);
                 for (int n = 0; n < p->node_count; n++)
-                        if (u->load > p->capacity[n]) {
-                                u->score[n] = -INFINITY;
-                                u->banned_nodes |= 1U << n;
+                        if (top->load > p->capacity[n]) {
+                                top->score[n] = -INFINITY;
+                                top->banned_nodes |= 1U << n;
                         }
         }
 }
 
-static struct pcm_top_resource *merge_target_or_self(struct pcm_top_resource *u)
+static struct pcm_top_resource *merge_target_or_self(struct pcm_top_resource *top)
 {
-        return u->merged_into ? u->merged_into : u;
+        return top->merged_into ? top->merged_into : top;
 }
 
 /* Sets the groups' `priority`. If two resources must be apart and only one node is left, Pacemaker stops the
@@ -113,13 +113,13 @@ void pcm_convert_priorities(struct pcm_importer *p)
 {
         bool raised = true;
 
-        for (struct pcm_top_resource *u = p->unit; u && p->load_attribute; u = u->next)
-                u->haven_priority = (int)fmax(0, fmin(u->priority, PRIORITY_MAX));
+        for (struct pcm_top_resource *top = p->unit; top && p->load_attribute; top = top->next)
+                top->haven_priority = (int)fmax(0, fmin(top->priority, PRIORITY_MAX));
         for (int depth = 0; raised && depth < GROUPS_MAX; depth++) {
                 raised = false;
-                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
-                        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
-                                struct pcm_top_resource *own = merge_target_or_self(u),
+                for (struct pcm_top_resource *top = p->unit; top; top = top->next)
+                        for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary) {
+                                struct pcm_top_resource *own = merge_target_or_self(top),
                                                         *other = merge_target_or_self(c->primary);
                                 if (c->score != -INFINITY || !own->item || !other->item ||
                                     !import_has_value(own->item, "apart", other->item->title) ||
@@ -131,44 +131,45 @@ void pcm_convert_priorities(struct pcm_importer *p)
                                 raised = true;
                         }
         }
-        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
-                if (u->item && !u->merged_into && !u->everywhere && u->haven_priority)
-                        pcm_add_group_setting(p, u->item, "priority",
-                                              arena_format(&p->im->arena, "%d", u->haven_priority), false);
+        for (const struct pcm_top_resource *top = p->unit; top; top = top->next)
+                if (top->item && !top->merged_into && !top->everywhere && top->haven_priority)
+                        pcm_add_group_setting(p, top->item, "priority",
+                                              arena_format(&p->im->arena, "%d", top->haven_priority), false);
 }
 
-void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *u)
+void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         if (p->load_attribute)
-                import_set_value(p->im, u->item, "load", "%lld", u->load);
+                import_set_value(p->im, top->item, "load", "%lld", top->load);
         const struct pcm_top_resource *rival = p->unit;
         while (rival && !(rival->load && rival->placement_warning))
                 rival = rival->next;
-        if (u->load && rival && !u->placement_warning)
+        if (top->load && rival && !top->placement_warning)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, NULL,
                         "utilization of resource %.100s: the resource shares the capacity of the nodes with %.100s, which haven places "
                         "differently; check the placement with 'haven prove', and set 'priority' in the group that matters more",
-                        u->id, rival->id);
-        if (u->load && (u->promotable || (u->everywhere && u->clone_max < u->node_count)))
+                        top->id, rival->id);
+        if (top->load && (top->promotable || (top->everywhere && top->clone_max < top->node_count)))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, NULL,
                         "utilization of resource %.100s: Pacemaker counts each running instance, but haven counts the load %s; "
                         "check the placement with 'haven prove'",
-                        u->id, u->promotable ? "only on the promoted node" : "on every node of the group");
+                        top->id,
+                        top->promotable ? "only on the promoted node" : "on every node of the group");
 }
 
 void pcm_report_ignored_utilization(struct pcm_importer *p, const struct directive *pair, const char *id)
 {
         const char *name = element_attribute(pair, "name");
-        const struct pcm_top_resource *u = arena_map_get(&p->top_resource_by_id, id);
+        const struct pcm_top_resource *top = arena_map_get(&p->top_resource_by_id, id);
 
         if (p->strategy == PCM_STRATEGY_DEFAULT)
                 import_add_remark(
                         p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
                         "utilization attributes: they have no effect in Pacemaker either, because placement-strategy is 'default'; no action is needed");
         else if (!p->load_attribute || strcmp(name, p->load_attribute) != 0 ||
-                 (u && (u->merged_into || !u->item)))
+                 (top && (top->merged_into || !top->item)))
                 import_add_remark(
                         p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
                         "utilization of resource %.100s: haven does not count its '%.60s' attribute when it places "

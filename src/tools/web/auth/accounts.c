@@ -56,19 +56,19 @@ static void parse_account_line(char *line)
                 *role++ = '\0';
         if (!text_is_sanitized(line) || strlen(hash) >= sizeof(accounts[0].hash))
                 return;
-        struct web_account *p = find_account(line);
-        if (!p && account_count < ACCOUNTS_MAX)
-                p = &accounts[account_count++];
-        if (!p)
+        struct web_account *account = find_account(line);
+        if (!account && account_count < ACCOUNTS_MAX)
+                account = &accounts[account_count++];
+        if (!account)
                 return;
-        text_copy(p->name, sizeof(p->name), line);
-        text_copy(p->hash, sizeof(p->hash), hash);
-        p->read_only = role != NULL;
+        text_copy(account->name, sizeof(account->name), line);
+        text_copy(account->hash, sizeof(account->hash), hash);
+        account->read_only = role != NULL;
         if (role && strcmp(role, ACCOUNT_READ_ONLY) != 0)
                 log_warning(
                         "web: user %s has an unknown role in the password file and is read-only; end the line with the hash or with ':" ACCOUNT_READ_ONLY
                         "'",
-                        p->name);
+                        account->name);
 }
 
 int web_accounts_load(const char *text)
@@ -87,21 +87,21 @@ int web_accounts_load(const char *text)
 
 unsigned long long web_account_fingerprint(const char *name)
 {
-        const struct web_account *p = find_account(name);
+        const struct web_account *account = find_account(name);
         unsigned long long mark = 14695981039346656037ULL;
 
-        if (!p)
+        if (!account)
                 return 0;
-        for (const char *c = p->hash; *c; c++)
+        for (const char *c = account->hash; *c; c++)
                 mark = (mark ^ (unsigned char)*c) * 1099511628211ULL;
         return mark ? mark : 1;
 }
 
 bool web_account_is_read_only(const char *name)
 {
-        const struct web_account *p = find_account(name);
+        const struct web_account *account = find_account(name);
 
-        return !p || p->read_only;
+        return !account || account->read_only;
 }
 
 const char *web_account_find_by_token(const char *token)
@@ -129,10 +129,10 @@ static bool password_matches(const char *hash, const char *password)
  * not reveal which accounts exist. */
 static const char *get_password_hash(const char *name, char made[static crypto_pwhash_STRBYTES])
 {
-        const struct web_account *p = find_account(name);
+        const struct web_account *account = find_account(name);
 
-        if (p && strncmp(p->hash, ACCOUNT_TOKEN_SCHEME, strlen(ACCOUNT_TOKEN_SCHEME)) != 0)
-                return p->hash;
+        if (account && strncmp(account->hash, ACCOUNT_TOKEN_SCHEME, strlen(ACCOUNT_TOKEN_SCHEME)) != 0)
+                return account->hash;
         return crypto_pwhash_str(made, "", 0, 2, 19 << 20) == 0 ? "*" : "";
 }
 

@@ -268,7 +268,7 @@ static void test_plans(void **state)
 }
 
 /* K2: the other copy does not count when the document says so, in an epoch of ours, and never else. */
-static void test_kernel_is_told_what_the_document_says(void **state)
+static void test_fence_handler_follows_the_cluster_state(void **state)
 {
         const struct drbd_state apart = {APART, .primary = true, .io_suspended = true},
                                 back = {TOGETHER, .primary = true};
@@ -282,7 +282,7 @@ static void test_kernel_is_told_what_the_document_says(void **state)
         assert_int_equal(drbd_choose_fence_reply(&back, &alone, true), DRBD_FENCE_PEER_UNKNOWN);
 }
 
-static void test_room_for_what_only_one_has(void **state)
+static void test_snapshot_has_room_for_diverged_data(void **state)
 {
         struct drbd_volume v;
 
@@ -345,7 +345,7 @@ static void end_job(const char *name, const char *said, struct data_persistent_s
         unlink(path);
 }
 
-static void test_what_is_kept_is_remembered(void **state)
+static void test_snapshot_is_recorded(void **state)
 {
         struct data_persistent_state m;
 
@@ -362,7 +362,7 @@ static void test_what_is_kept_is_remembered(void **state)
 }
 
 /* Whoever could not be asked has not said that there is none. */
-static void test_a_snapshot_that_cannot_be_looked_for_is_not_given_up(void **state)
+static void test_failed_lookup_keeps_the_snapshot(void **state)
 {
         static struct data_context d = {
                 .persistent = {.note = NUMBER "?" SNAPSHOT},
@@ -423,7 +423,7 @@ static void order_of(const char *version, const char *file, char *said, size_t s
                 fail_msg("%s: %s", version, said);
 }
 
-static void test_file_is_taken_by_both_versions(void **state)
+static void test_both_drbd_versions_accept_the_resource_file(void **state)
 {
         static const char *const versions[] = {"8.4.11", "9.2.14"};
         struct data_settings s = settings();
@@ -494,12 +494,12 @@ int main(void)
                 cmocka_unit_test(test_state_is_read_of_the_kernel),
                 cmocka_unit_test(test_generations_are_read),
                 cmocka_unit_test(test_plans),
-                cmocka_unit_test(test_kernel_is_told_what_the_document_says),
-                cmocka_unit_test(test_room_for_what_only_one_has),
-                cmocka_unit_test(test_what_is_kept_is_remembered),
+                cmocka_unit_test(test_fence_handler_follows_the_cluster_state),
+                cmocka_unit_test(test_snapshot_has_room_for_diverged_data),
+                cmocka_unit_test(test_snapshot_is_recorded),
                 cmocka_unit_test(test_a_disk_without_snapshots_is_overwritten_only_on_request),
-                cmocka_unit_test(test_a_snapshot_that_cannot_be_looked_for_is_not_given_up),
-                cmocka_unit_test(test_file_is_taken_by_both_versions),
+                cmocka_unit_test(test_failed_lookup_keeps_the_snapshot),
+                cmocka_unit_test(test_both_drbd_versions_accept_the_resource_file),
                 cmocka_unit_test(test_file),
         };
 

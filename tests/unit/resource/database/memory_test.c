@@ -43,7 +43,7 @@ static int end(void **state)
         return rmdir(place);
 }
 
-static void test_life_of_a_copy(void **state)
+static void test_state_follows_the_replica_lifecycle(void **state)
 {
         struct data_desired_state want = {.epoch = {3, 4}, .serial = 5};
         struct data_persistent_state m, older;
@@ -150,7 +150,7 @@ static void test_data_from_before_a_choice_must_be_kept(void **state)
         assert_false(data_must_be_kept(&d));
 }
 
-static void test_damaged(void **state)
+static void test_damaged_state_is_detected(void **state)
 {
         struct data_persistent_state m;
         FILE *file = fopen(s.memory, "w");
@@ -197,10 +197,10 @@ static void test_another_name(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_life_of_a_copy),
+                cmocka_unit_test(test_state_follows_the_replica_lifecycle),
                 cmocka_unit_test(test_data_from_before_a_choice_must_be_kept),
                 cmocka_unit_test(test_recorded_mount_point_applies_only_to_its_data_directory),
-                cmocka_unit_test(test_damaged), cmocka_unit_test(test_another_name)};
+                cmocka_unit_test(test_damaged_state_is_detected), cmocka_unit_test(test_another_name)};
 
         return cmocka_run_group_tests(tests, begin, end);
 }

@@ -225,30 +225,31 @@ static int register_temporary_path(const struct data_context *d, const char *nam
 
 /* Moving the WAL and the tablespaces. */
 
-/* Initializes `p` from the symbolic link `name`, which is "pg_wal" or a tablespace's OID. Returns -EINVAL or
+/* Initializes `linked` from the symbolic link `name`, which is "pg_wal" or a tablespace's OID. Returns -EINVAL or
  * -ENOENT if there is no such link. */
-static int read_linked_dir(const struct data_context *d, const char *name, struct linked_dir *p)
+static int read_linked_dir(const struct data_context *d, const char *name, struct linked_dir *linked)
 {
         bool is_wal = strcmp(name, PG_WAL_LINK) == 0;
 
-        *p = (struct linked_dir){.name = name};
-        text_format(p->link, sizeof(p->link), "%s/%s%s", d->settings.data, is_wal ? "" : "pg_tblspc/", name);
-        text_format(p->journal, sizeof(p->journal), "%s/haven.moving.%s", d->settings.data, name);
+        *linked = (struct linked_dir){.name = name};
+        text_format(linked->link, sizeof(linked->link), "%s/%s%s", d->settings.data,
+                    is_wal ? "" : "pg_tblspc/", name);
+        text_format(linked->journal, sizeof(linked->journal), "%s/haven.moving.%s", d->settings.data, name);
         if (!is_wal)
-                text_format(p->prefix, sizeof(p->prefix), "PG_%d_", pg_data_version(d));
-        return read_link(p->link, p->target);
+                text_format(linked->prefix, sizeof(linked->prefix), "PG_%d_", pg_data_version(d));
+        return read_link(linked->link, linked->target);
 }
 
-/* Returns true if a directory entry belongs to the WAL or tablespace `p`. The directory may also contain
+/* Returns true if a directory entry belongs to the WAL or tablespace `linked`. The directory may also contain
  * lost+found, the administrator's files, and the tablespace of another major version. */
-static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
+static bool entry_belongs_to_dir(const struct linked_dir *linked, const char *entry)
 {
         static const char *const in_wal[] = {"archive_status", "summaries", "RECOVERYXLOG",
                                              "RECOVERYHISTORY"};
         size_t digits = strspn(entry, DIGITS "ABCDEF");
 
-        if (p->prefix[0] != '\0')
-                return text_starts_with(entry, p->prefix) && is_number(entry + strlen(p->prefix));
+        if (linked->prefix[0] != '\0')
+                return text_starts_with(entry, linked->prefix) && is_number(entry + strlen(linked->prefix));
         for (size_t i = 0; i < ARRAY_SIZE(in_wal); i++)
                 if (strcmp(entry, in_wal[i]) == 0)
                         return true;
@@ -257,10 +258,10 @@ static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
                text_starts_with(entry, "xlogtemp.") || text_starts_with(entry, "pgsql_tmp.haven-");
 }
 
-/* Returns true if the WAL or tablespace `p` can be moved into `directory`, which must not have such files
+/* Returns true if the WAL or tablespace `linked` can be moved into `directory`, which must not have such files
  * already. It must not contain a subdirectory with preserved data (such as contents.haven-old) either,
  * because pg_rewind deletes everything that the primary does not have. */
-static bool is_destination_free(const struct linked_dir *p, const char *directory)
+static bool is_destination_free(const struct linked_dir *linked, const char *directory)
 {
         auto_closedir DIR *dir = opendir(directory);
         char path[2 * PG_PATH_SIZE];
@@ -270,14 +271,14 @@ static bool is_destination_free(const struct linked_dir *p, const char *director
                 return errno == ENOENT;
         for (const struct dirent *entry; !occupied && (entry = directory_next(dir));) {
                 text_format(path, sizeof(path), "%s/%s", directory, entry->d_name);
-                occupied = entry_belongs_to_dir(p, entry->d_name) ||
+                occupied = entry_belongs_to_dir(linked, entry->d_name) ||
                            (find_alt_dir_suffix(path) != NULL && !is_temporary_alt_dir(path) &&
-                            strcmp(path, p->target) != 0);
+                            strcmp(path, linked->target) != 0);
         }
         return !occupied;
 }
 
-static int move_files(const struct linked_dir *p, const char *from, const char *to)
+static int move_files(const struct linked_dir *linked, const char *from, const char *to)
 {
         char target[2 * PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(from);
@@ -290,7 +291,7 @@ static int move_files(const struct linked_dir *p, const char *from, const char *
                         r = -errno;
                         break;
                 }
-                if (!entry_belongs_to_dir(p, entry->d_name))
+                if (!entry_belongs_to_dir(linked, entry->d_name))
                         continue;
                 text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
                 if (access(target, F_OK) == 0)
@@ -303,32 +304,32 @@ static int move_files(const struct linked_dir *p, const char *from, const char *
         return r != 0 ? r : file_sync(from);
 }
 
-static bool has_unfinished_move(const struct linked_dir *p)
+static bool has_unfinished_move(const struct linked_dir *linked)
 {
         struct stat st;
 
-        return lstat(p->journal, &st) == 0 || errno != ENOENT;
+        return lstat(linked->journal, &st) == 0 || errno != ENOENT;
 }
 
-/* Moves the files of `p` to `to`, and then renames the link p->journal, which points to `to`, to p->link. A
- * failed move is undone. If that fails too, p->journal remains, so that the move is resumed later. */
-static int finish_move(struct linked_dir *p, const char *to)
+/* Moves the files of `linked` to `to`, and then renames the link linked->journal, which points to `to`, to linked->link. A
+ * failed move is undone. If that fails too, linked->journal remains, so that the move is resumed later. */
+static int finish_move(struct linked_dir *linked, const char *to)
 {
-        int r = move_files(p, p->target, to);
+        int r = move_files(linked, linked->target, to);
 
-        if (r == 0 && rename(p->journal, p->link) == -1)
+        if (r == 0 && rename(linked->journal, linked->link) == -1)
                 r = -errno;
         if (r != 0) {
-                if (move_files(p, to, p->target) == 0 && unlink(p->journal) == 0)
-                        (void)pg_fsync_parent(p->journal);
+                if (move_files(linked, to, linked->target) == 0 && unlink(linked->journal) == 0)
+                        (void)pg_fsync_parent(linked->journal);
                 return r;
         }
-        r = pg_fsync_parent(p->link);
+        r = pg_fsync_parent(linked->link);
         if (r == 0)
-                r = pg_fsync_parent(p->journal);
-        if (r == 0 && find_alt_dir_suffix(p->target) != NULL)
-                (void)rmdir(p->target);
-        text_copy(p->target, sizeof(p->target), to);
+                r = pg_fsync_parent(linked->journal);
+        if (r == 0 && find_alt_dir_suffix(linked->target) != NULL)
+                (void)rmdir(linked->target);
+        text_copy(linked->target, sizeof(linked->target), to);
         return r;
 }
 
@@ -346,95 +347,95 @@ static int mkdir_with_same_mode(const char *model, const char *path)
 
 /* Moves the files of the WAL or a tablespace to `to`, and points the symbolic link in the data directory
  * there. */
-static int move_linked_dir(struct linked_dir *p, const char *to)
+static int move_linked_dir(struct linked_dir *linked, const char *to)
 {
-        int r = is_destination_free(p, to) ? mkdir_with_same_mode(p->target, to) : -EEXIST;
+        int r = is_destination_free(linked, to) ? mkdir_with_same_mode(linked->target, to) : -EEXIST;
 
         if (r != 0)
                 return r;
-        r = symlink(to, p->journal) == 0 ? pg_fsync_parent(p->journal) : -errno;
+        r = symlink(to, linked->journal) == 0 ? pg_fsync_parent(linked->journal) : -errno;
         if (r == 0)
-                r = finish_move(p, to);
-        if (r != 0 && find_alt_dir_suffix(to) != NULL && !has_unfinished_move(p))
+                r = finish_move(linked, to);
+        if (r != 0 && find_alt_dir_suffix(to) != NULL && !has_unfinished_move(linked))
                 (void)rmdir(to);
         return r;
 }
 
-static const char *linked_dir_type_name(const struct linked_dir *p)
+static const char *linked_dir_type_name(const struct linked_dir *linked)
 {
-        return p->prefix[0] == '\0' ? "WAL" : "tablespace";
+        return linked->prefix[0] == '\0' ? "WAL" : "tablespace";
 }
 
-static bool check_move_result(struct data_context *d, const struct linked_dir *p, const char *to, int r)
+static bool check_move_result(struct data_context *d, const struct linked_dir *linked, const char *to, int r)
 {
         if (r != 0)
-                data_set_status(d, "cannot move the %s files in %s to %s: %s", linked_dir_type_name(p),
-                                p->target, to, data_error_text(-r));
+                data_set_status(d, "cannot move the %s files in %s to %s: %s", linked_dir_type_name(linked),
+                                linked->target, to, data_error_text(-r));
         return r == 0;
 }
 
-static bool move_to_regular_location(struct data_context *d, struct linked_dir *p)
+static bool move_to_regular_location(struct data_context *d, struct linked_dir *linked)
 {
         char home[PG_PATH_SIZE], to[PG_PATH_SIZE];
-        int r = read_link(p->journal, to) == 0 ? finish_move(p, to) : 0;
+        int r = read_link(linked->journal, to) == 0 ? finish_move(linked, to) : 0;
 
-        if (r != 0 && has_unfinished_move(p))
-                return check_move_result(d, p, to, r);
-        if (find_alt_dir_suffix(p->target) == NULL)
+        if (r != 0 && has_unfinished_move(linked))
+                return check_move_result(d, linked, to, r);
+        if (find_alt_dir_suffix(linked->target) == NULL)
                 return true;
-        strip_alt_dir_suffix(p->target, home);
-        r = move_linked_dir(p, home);
-        if (r == 0 || has_unfinished_move(p))
-                return check_move_result(d, p, home, r);
-        if (!is_temporary_alt_dir(p->target))
+        strip_alt_dir_suffix(linked->target, home);
+        r = move_linked_dir(linked, home);
+        if (r == 0 || has_unfinished_move(linked))
+                return check_move_result(d, linked, home, r);
+        if (!is_temporary_alt_dir(linked->target))
                 return true;
-        find_unused_alt_dir_path(p->target, false, to);
-        if (!check_move_result(d, p, to, move_linked_dir(p, to)))
+        find_unused_alt_dir_path(linked->target, false, to);
+        if (!check_move_result(d, linked, to, move_linked_dir(linked, to)))
                 return false;
         data_log_event(
                 d,
                 "the %s files remain in %s, because they cannot be moved to %s: %s; haven tries again at a later start of the server",
-                linked_dir_type_name(p), to, home,
+                linked_dir_type_name(linked), to, home,
                 r == -EEXIST ? "that directory contains files of a previous data directory" : strerror(-r));
         return true;
 }
 
-static bool preserve_linked_dir(struct data_context *d, struct linked_dir *p)
+static bool preserve_linked_dir(struct data_context *d, struct linked_dir *linked)
 {
         char to[PG_PATH_SIZE];
 
-        if (pg_is_file_absent(p->target))
+        if (pg_is_file_absent(linked->target))
                 return true;
-        find_unused_alt_dir_path(p->target, true, to);
-        if (!check_move_result(d, p, to, move_linked_dir(p, to)))
+        find_unused_alt_dir_path(linked->target, true, to);
+        if (!check_move_result(d, linked, to, move_linked_dir(linked, to)))
                 return false;
         data_log_event(d, "the %s files of the previous data directory are kept in %s",
-                       linked_dir_type_name(p), to);
+                       linked_dir_type_name(linked), to);
         return true;
 }
 
-static bool discard_linked_dir(struct data_context *d, struct linked_dir *p)
+static bool discard_linked_dir(struct data_context *d, struct linked_dir *linked)
 {
         char to[PG_PATH_SIZE];
 
-        if (pg_is_file_absent(p->target))
+        if (pg_is_file_absent(linked->target))
                 return true;
-        int r = register_temporary_path(d, p->name, p->target, ALT_DIR_KIND_DISCARDED, to);
-        return check_move_result(d, p, to, r != 0 ? r : move_linked_dir(p, to));
+        int r = register_temporary_path(d, linked->name, linked->target, ALT_DIR_KIND_DISCARDED, to);
+        return check_move_result(d, linked, to, r != 0 ? r : move_linked_dir(linked, to));
 }
 
-typedef bool linked_dir_fn(struct data_context *d, struct linked_dir *p);
+typedef bool linked_dir_fn(struct data_context *d, struct linked_dir *linked);
 
 static bool visit_linked_dir(struct data_context *d, const char *name, linked_dir_fn *action)
 {
-        struct linked_dir p;
-        int r = read_linked_dir(d, name, &p);
+        struct linked_dir linked;
+        int r = read_linked_dir(d, name, &linked);
 
         if (r == 0)
-                return pg_is_inside_data_dir(d, p.target) || action(d, &p);
+                return pg_is_inside_data_dir(d, linked.target) || action(d, &linked);
         if (r == -EINVAL || r == -ENOENT)
                 return true;
-        data_set_status(d, "cannot read the symbolic link %s: %s", p.link, data_error_text(-r));
+        data_set_status(d, "cannot read the symbolic link %s: %s", linked.link, data_error_text(-r));
         return false;
 }
 
@@ -475,19 +476,19 @@ int pg_layout_find_regular_location(const struct data_context *d, const char *na
                                     char to[static PG_PATH_SIZE])
 {
         char record[PG_PATH_SIZE];
-        struct linked_dir p;
-        int r = read_linked_dir(d, name, &p);
+        struct linked_dir linked;
+        int r = read_linked_dir(d, name, &linked);
 
         to[0] = '\0';
         if (on_primary != NULL && (r == -ENOENT || r == -EINVAL))
-                r = text_copy(p.target, LINK_TARGET_MAX, on_primary) ? 0 : -ENAMETOOLONG;
+                r = text_copy(linked.target, LINK_TARGET_MAX, on_primary) ? 0 : -ENAMETOOLONG;
         else if (r == -ENOENT)
-                r = read_recorded_path(pg_layout_wal_record_path(d, record), p.target);
+                r = read_recorded_path(pg_layout_wal_record_path(d, record), linked.target);
         if (r != 0)
                 return r == -ENOENT || r == -EINVAL ? 0 : r;
-        trim_slashes(p.target);
-        if (on_primary != NULL || !pg_is_inside_data_dir(d, p.target))
-                strip_alt_dir_suffix(p.target, to);
+        trim_slashes(linked.target);
+        if (on_primary != NULL || !pg_is_inside_data_dir(d, linked.target))
+                strip_alt_dir_suffix(linked.target, to);
         return 0;
 }
 
