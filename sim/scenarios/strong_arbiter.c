@@ -43,8 +43,7 @@ static void test_partition_both_reach_arbiter(struct scenario_context *s)
         expect_no_split_brain(s);
         scenario_expect(s, side == NODE_NONE || world_move_count(s->w, side) == 0,
                         "the group of the node that won the arbiter's vote was moved");
-        scenario_expect_logged(s, world_drain_log(s->w),
-                               "the arbiter (quorum tiebreaker) votes for this node");
+        scenario_expect_logged(s, world_drain_log(s->w), "the arbiter votes for this node");
 }
 
 static void test_partition_one_reaches_arbiter(struct scenario_context *s)
@@ -219,7 +218,7 @@ static void expect_arbiter_votes_again(struct scenario_context *s)
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
         scenario_expect_settled_within(s, span_s(5));
-        scenario_expect_logged(s, world_drain_log(s->w), "the arbiter (quorum tiebreaker) can vote again");
+        scenario_expect_logged(s, world_drain_log(s->w), "the arbiter can vote again");
         world_reset_stats(s->w);
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(2));
@@ -260,8 +259,7 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
                 world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_s(4));
         expect_no_holder(s);
-        scenario_expect_logged(s, world_drain_log(s->w),
-                               "the saved state of the arbiter (quorum tiebreaker) is out of date");
+        scenario_expect_logged(s, world_drain_log(s->w), "the saved state of the arbiter is out of date");
         world_change_arbiter_state(s->w, ARBITER_STATE_RELOAD);
         expect_arbiter_votes_again(s);
 }

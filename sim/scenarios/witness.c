@@ -63,7 +63,7 @@ static void test_stale_request_cannot_readmit(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 1, false);
         scenario_run_for(s, span_s(5));
         scenario_expect_settled_within(s, span_s(5));
-        scenario_expect_logged(s, world_drain_log(s->w), "the arbiter (quorum tiebreaker) can vote again");
+        scenario_expect_logged(s, world_drain_log(s->w), "the arbiter can vote again");
 }
 
 /* Tests rule 20. Both nodes start in a partition, and request the witness's vote for the same term. The first

@@ -148,8 +148,8 @@ void arbiter_on_reply(struct cluster *c, const struct cluster_event *event)
         if (event->yes == c->arbiter_refused)
                 cluster_log(c, EVENT_QUORUM,
                             event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "", "%s%s%s",
-                            event->yes ? "the arbiter (quorum tiebreaker) votes for this node"
-                                       : "the arbiter (quorum tiebreaker) does not vote for this node",
+                            event->yes ? "the arbiter votes for this node"
+                                       : "the arbiter does not vote for this node",
                             event->text ? ": " : "", event->text ? event->text : "");
         c->arbiter_refused = !event->yes;
 }

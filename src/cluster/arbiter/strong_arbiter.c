@@ -98,7 +98,7 @@ static void log_arbiter_unreachable(struct cluster *c, const char *text)
         c->arbiter.outage_logged = true;
         cluster_log(
                 c, EVENT_QUORUM, CODE_ARBITER_UNREACHABLE, "",
-                "the arbiter (quorum tiebreaker) does not respond%s%s; groups keep running as long as more than half of the nodes are online and connected",
+                "the arbiter does not respond%s%s; groups keep running as long as more than half of the nodes are online and connected",
                 text ? ": " : "", text ? text : "");
 }
 
@@ -114,16 +114,15 @@ static void log_arbiter_reply(struct cluster *c, const struct arbiter_reply *a, 
                         a->state_outdated ? CODE_ARBITER_STATE_OUTDATED : CODE_ARBITER_STATE_LOST, "",
                         "%s, so the arbiter cannot vote for now; haven repairs this automatically as soon as more than half of the nodes are online and connected",
                         a->state_outdated
-                                ? "the saved state of the arbiter (quorum tiebreaker) is out of date, possibly because it was restored from a backup"
-                                : "the arbiter (quorum tiebreaker) has lost its state");
+                                ? "the saved state of the arbiter is out of date, possibly because it was restored from a backup"
+                                : "the arbiter has lost its state");
         else if (!a->state_lost && c->arbiter.state_lost)
-                cluster_log(
-                        c, EVENT_QUORUM, CODE_ARBITER_READMITTED, "",
-                        "the arbiter (quorum tiebreaker) can vote again, because haven has repaired its saved state");
+                cluster_log(c, EVENT_QUORUM, CODE_ARBITER_READMITTED, "",
+                            "the arbiter can vote again, because haven has repaired its saved state");
         if (asked_much && (!c->arbiter.vote_logged || a->granted == c->arbiter_refused))
                 cluster_log(c, EVENT_QUORUM,
                             a->granted ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
-                            "the arbiter (quorum tiebreaker) %s in leader election %u%s%s",
+                            "the arbiter %s in leader election %u%s%s",
                             a->granted ? "votes for this node" : "does not vote for this node", a->term,
                             text ? ": " : "", text ? text : "");
         if (asked_much)
