@@ -1,6 +1,7 @@
 /* Large messages arrive in order with ordinary ones, and a connection on which frames are changed, lost or reordered ends. */
 #include "resource/mirror/net/channel.h"
 #include "resource/mirror/net/gcm.h"
+#include "resource/mirror/net/protocol.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -193,6 +194,33 @@ static void the_cipher_keeps_its_format(void **state)
         gcm_destroy(&g);
 }
 
+static void expect_ending(uint8_t tag, const char *sample, size_t n)
+{
+        struct reader message;
+        uint8_t found;
+
+        assert_int_equal(channel_flush(sender), 0);
+        assert_int_equal(channel_next_message(receiver, &found, &message), 0);
+        assert_int_equal(found, tag);
+        size_t size = reader_remaining(&message);
+        assert_true(size >= n);
+        const uint8_t *bytes = reader_get_bytes(&message, size);
+        assert_memory_equal(bytes + size - n, sample, n);
+}
+
+static void the_messages_for_slices_keep_their_format(void **state)
+{
+        static const struct proto_welcome welcome = {
+                .timeline = 1, .exclude = "x", .features = PROTO_PRIMARY_SLICES | PROTO_PRIMARY_PATCHES};
+
+        proto_send_welcome(sender, &welcome);
+        expect_ending(3, "\0\1x\0\0\0\5", 7);
+        proto_send_progress(sender, "70%");
+        expect_ending(23, "\00370%", 4);
+        proto_send_slice_end(sender, 0x102);
+        expect_ending(12, "\0\0\0\0\0\0\0\1\2", 9);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, connect_both, close_both)
 
 int main(void)
@@ -204,6 +232,7 @@ int main(void)
                 TEST(a_lost_large_frame_is_noticed),
                 TEST(a_lost_ordinary_frame_is_noticed),
                 TEST(an_oversized_frame_is_refused),
+                TEST(the_messages_for_slices_keep_their_format),
                 cmocka_unit_test(the_cipher_keeps_its_format),
         };
 
