@@ -419,8 +419,10 @@ static int serve_requests(struct connection *c)
                         error = r.failed ? -EBADMSG : send_changes(c, &a);
                 } else if (tag == PROTO_GET_FILE || tag == PROTO_GET_BLOCK_HASHES ||
                            tag == PROTO_GET_CHUNK_LIST || tag == PROTO_GET_RANGE || tag == PROTO_GET_PAGES) {
-                        (tag == PROTO_GET_PAGES ? proto_decode_pages_request : proto_decode_file_request)(&r,
-                                                                                                          &g);
+                        if (tag == PROTO_GET_PAGES)
+                                proto_decode_pages_request(&r, &g);
+                        else
+                                proto_decode_file_request(&r, &g);
                         if (!r.failed && is_excluded(c, &g))
                                 proto_send_file_end(c->channel, false);
                         else if (!r.failed)
