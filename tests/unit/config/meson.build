@@ -2,8 +2,9 @@ config_files = static_library('config-files', 'files.c', dependencies: [config, 
 config_paths = ['-DSOURCE="@0@"'.format(meson.current_source_dir()),
                 '-DEXAMPLES="@0@/docs/examples"'.format(meson.project_source_root())]
 
+# With sanitizers, this test computes for a third of its time limit, so it does not share the processor with four others.
 test('config-files', executable('test-config-files', 'files_test.c', link_with: config_files, c_args: config_paths,
-                                dependencies: [config, cmocka]))
+                                dependencies: [config, cmocka]), is_parallel: false)
 test('config-bgp', executable('test-config-bgp', 'bgp_test.c', link_with: config_files, dependencies: [config, cmocka]))
 test('config-command', executable('test-config-command', 'command_test.c', dependencies: [config, cmocka]))
 test('config-period', executable('test-config-period', 'period_test.c', dependencies: [config, cmocka]))
