@@ -236,6 +236,7 @@ enum data_warning {
         DATA_WARN_SLOTS_LOST,          /* The primary lacks a logical slot that a former primary had. */
         DATA_WARN_OUTSIDE_SOURCE,      /* The primary replicates from a server outside the cluster. */
         DATA_WARN_UPGRADE_FAILED,      /* The system tables could not be upgraded to the server's release. */
+        DATA_WARN_UNSAFE_SHUTDOWN,     /* A shutdown of the server would acknowledge waiting commits. */
         DATA_WARNING_COUNT
 };
 

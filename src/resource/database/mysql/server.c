@@ -3,7 +3,9 @@
 #include "resource/database/mysql/mysqld.h"
 #include "resource/database/mysql/persisted.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/package/unit.h"
@@ -15,6 +17,7 @@
 
 #define FAILED_STARTS_BEFORE_COPY 2
 #define ERROR_LOCK_WAIT_TIMEOUT   1205
+#define PRELOADED_LIBRARY         "/haven-preload-mysql.so"
 
 enum data_step_result mysqld_report_failure(struct data_context *d, const char *action)
 {
@@ -64,9 +67,33 @@ static char *preload_entry(void)
 
         if (slash == NULL)
                 return NULL;
-        text_format(entry, sizeof(entry), "LD_PRELOAD=%.*s/haven-preload-mysql.so %s", (int)(slash - self),
+        text_format(entry, sizeof(entry), "LD_PRELOAD=%.*s" PRELOADED_LIBRARY " %s", (int)(slash - self),
                     self, others != NULL ? others : "");
         return entry;
+}
+
+/* The dynamic linker starts the server even if a security policy denies access to the library. */
+static bool has_preloaded_library(pid_t pid)
+{
+        char line[2 * DATA_PATH_SIZE];
+        auto_fclose FILE *maps = file_open_stream(PATH_FORMAT("/proc/%d/maps", pid));
+
+        while (maps != NULL && fgets(line, sizeof(line), maps) != NULL)
+                if (strstr(line, PRELOADED_LIBRARY) != NULL)
+                        return true;
+        return false;
+}
+
+static void warn_if_unguarded(struct data_context *d)
+{
+        struct mysqld_engine *y = mysqld_get_engine(d);
+
+        if (y->guarded_pid == y->base.state.pid || has_preloaded_library(y->base.state.pid))
+                y->guarded_pid = y->base.state.pid;
+        else
+                data_set_warning(
+                        d, DATA_WARN_UNSAFE_SHUTDOWN,
+                        "mysqld has not loaded haven-preload-mysql.so, so a shutdown outside haven can acknowledge commits that no replica has");
 }
 
 /* Crash recovery commits the transactions at the end of the binary log without syncing them. A power failure could then
@@ -181,6 +208,7 @@ enum data_step_result mysqld_prepare_server(struct data_context *d)
         m->transition_start = 0;
         mysqld_strict_end_lockout_if_done(d);
         if (m->prepared_pid == m->state.pid) {
+                warn_if_unguarded(d);
                 mysqld_accounts_repair(d);
                 return restore_required_variables(d);
         }

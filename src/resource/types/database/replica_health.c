@@ -34,6 +34,7 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_REPLICATION_REFUSED] = &problem_data_connection_refused,
         [DATA_WARN_SLOTS_LOST] = &problem_data_slot_lost,
         [DATA_WARN_OUTSIDE_SOURCE] = &problem_data_outside_source,
+        [DATA_WARN_UNSAFE_SHUTDOWN] = &problem_data_unsafe_shutdown,
 };
 
 static bool is_serving(const struct data_observed_state *is)

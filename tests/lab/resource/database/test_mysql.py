@@ -192,6 +192,20 @@ def test_a_shutdown_outside_haven_does_not_acknowledge_a_waiting_commit(start, m
     wait_until_equal(c, "shop.customers")
 
 
+def test_a_server_without_the_preloaded_library_is_reported(start):
+    def reported():
+        return [p["node"] for p in c["alpha"].status()["problems"] if p["code"] == "data-unsafe-shutdown"]
+    c = start()
+    beta, library = c.machine("beta"), os.path.join(os.path.dirname(haven_program()), "haven-preload-mysql.so")
+    beta.run("mount", "--bind", "/dev/null", library)
+    beta.kill(beta.pids("mysqld"))
+    assert wait(c, reported, "the missing library is reported") == ["beta"]
+    beta.run("umount", library)
+    wait_synchronous(c)
+    c.haven("database", "restart", GROUP, "beta", timeout=PATIENCE)
+    wait(c, lambda: not reported(), "the problem ends")
+
+
 def test_a_transaction_that_only_the_former_primary_has_is_saved_and_removed(start):
     c = start(settings="synchronous-strict = yes", timing={"dead": "10s"})  # The power fails before beta leaves the synchronous set.
     alpha = c.machine("alpha")
