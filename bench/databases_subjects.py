@@ -15,7 +15,7 @@ from lab.etcd import Etcd
 SETTINGS = {"wal_keep_size": "256MB", "shared_buffers": "128MB", "unix_socket_directories": "/var/lib/postgresql", "max_wal_senders": 10,
             "wal_log_hints": "on", "ssl": "off"}
 PGBENCH_SECONDS = 5
-SLAP_COMMITS = 4000
+SLAP_COMMITS = {1: 800, 8: 2400}  # By number of clients. The runs are short, because a virtual disk's speed drifts within seconds.
 CALLBACK = """#!/bin/sh
 # called by Patroni: ACTION ROLE SCOPE
 case $1.$2 in
@@ -232,9 +232,9 @@ class MariaDB(Subject):
     def commit_rate(self, machine, clients):
         self.sql(self.owner(), "create database if not exists haven_rows; create table if not exists haven_rows.speed (n int)")
         done = machine.run("mariadb-slap", "--no-defaults", "-h", self.address, "-u", self.user, "--create-schema=haven_rows",
-                           "--query=insert into speed values (1)", "--concurrency=%d" % clients, "--number-of-queries=%d" % SLAP_COMMITS,
-                           timeout=120)
-        return SLAP_COMMITS / float(re.search(r"Average number of seconds to run all queries: ([0-9.]+)", done.stdout).group(1))
+                           "--query=insert into speed values (1)", "--concurrency=%d" % clients,
+                           "--number-of-queries=%d" % SLAP_COMMITS[clients], timeout=120)
+        return SLAP_COMMITS[clients] / float(re.search(r"Average number of seconds to run all queries: ([0-9.]+)", done.stdout).group(1))
 
 
 class HavenMariaDB(MariaDB, Haven):
@@ -243,6 +243,11 @@ class HavenMariaDB(MariaDB, Haven):
 
 class MariaDBByHand(MariaDB, ByHand):
     name, title, user = "mariadb-by-hand", "semi-synchronous MariaDB pair set up by hand", "root"
+
+    def start(self):
+        """The replica gets as many applier threads as haven's. With one, it postpones half of its work until after the measurement."""
+        super().start()
+        self.pair.sql("beta", "stop slave; set global slave_parallel_threads = 4; start slave")
 
 
 class MySQL(MariaDB):

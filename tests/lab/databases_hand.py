@@ -33,6 +33,7 @@ log-slave-updates = 1
 sync_binlog = 1
 innodb_flush_log_at_trx_commit = 1
 innodb_buffer_pool_size = 32M
+innodb_log_file_size = 16M
 read_only = 1
 skip-slave-start
 skip-name-resolve
