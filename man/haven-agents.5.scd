@@ -12,8 +12,7 @@ ocf NAME { agent = PROVIDER:TYPE  parameter = value ... }
 
 # DESCRIPTION
 
-OCF resource agents are the programs that Pacemaker uses to start, monitor and stop resources. haven runs them unmodified. Install the
-package resource-agents on every node that runs one. *haven agents* lists, describes and tests them.
+haven runs Pacemaker's resource agents unmodified. *haven agents* lists, describes and tests them. _agents.md_ is the guide.
 
 # SECTIONS
 
@@ -58,10 +57,10 @@ single string.
 	and reads it back. Range: 0 to 100. Default: 0.
 
 *optional* = *yes*|*no*
-	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+	See *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
 *stopped* = *yes*|*no*
-	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+	See *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
 
 *warm* = *yes*|*no*
 	With *yes*, a switchover may start the resource on the new node before it has stopped on the old one. Do not enable this setting for a
@@ -78,8 +77,7 @@ An action waits up to 5s for the metadata that contains a recommended timeout.
 
 # CHANGING PARAMETERS
 
-When *haven reload* changes a parameter, haven stops the resource with the old parameters and starts it with the new ones, together with the
-resources that follow it.
+When a parameter changes, haven stops the resource with the old parameters, and starts it with the new ones.
 
 If only parameters change that the agent declares as reloadable (see *haven agents* _AGENT_), haven calls *reload-agent* instead, within
 *start-timeout*. If that fails, haven recovers the resource with the new parameters.
@@ -108,8 +106,7 @@ If another agent manages data, set *exclusive = data* yourself.
 
 # LIVE MIGRATION
 
-With *live-migration* = yes, a move, standby, failback or shutdown of havend moves the running resource. A failover always restarts the
-resource.
+With *live-migration*, a move, standby, failback or shutdown of havend migrates the resource. A failover always restarts it.
 
 The resource must be the only one in its group, which gets *exclusive = data*, and cannot be *promotable* or *warm*. Put what it needs on
 both nodes, such as shared storage, in a group with *everywhere = yes*, and name that group in *after*.
@@ -131,7 +128,7 @@ three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_sour
 applies to *validate-all* and *migrate_from*. Health checks are suspended during the migration. Groups that leave a node together are
 migrated in parallel. A shutdown of havend waits for the migration.
 
-The first use enables feature level 5, as soon as all nodes support it. Until then, a switchover restarts the resource.
+Until all nodes support live migration, a switchover restarts the resource.
 
 ## Failed migrations
 
@@ -153,12 +150,12 @@ because the instance on the target might have written to its disks.
 
 # PROMOTABLE RESOURCES
 
-Each node of the group runs an instance. The promoted instance is the primary, and the others are replicas ("follows" in JSON). The group
-gets *exclusive = data*, so an instance is promoted only after the previous primary has been demoted or its node is known to be off. *haven
-standby* stops the node's instance, and *haven stop* all instances. In maintenance mode, replicas are only monitored.
+Each node of the group runs an instance. The promoted one is the primary, and the others are replicas ("follows" in JSON). The group gets
+*exclusive = data*. *haven standby* stops the node's instance, and *haven stop* all instances. In maintenance mode, replicas are only
+monitored.
 
-The agent sets a promotion score, with the commands that are described under *PACEMAKER COMMANDS*. An instance whose score is negative or
-not set cannot become the primary. The exception is a switchover with heartbeat:mariadb, which gives only the primary a score.
+The agent sets a promotion score; see *PACEMAKER COMMANDS*. An instance whose score is negative or not set cannot become the primary. The
+exception is a switchover with heartbeat:mariadb, which gives only the primary a score.
 
 haven calls the agent's *notify* action on all nodes before and after it starts, promotes, demotes or stops an instance. The group's
 addresses stay until the demotion has ended, whatever their position in the group, unless the node's lease expires. That includes the
@@ -178,7 +175,7 @@ lacks.
 
 ## Switchover
 
-The target of a switchover is promoted even if another instance has a higher score. For the agents above, a switchover loses no write:
+The target is promoted even if another instance has a higher score. For the agents above, a switchover loses no write:
 
 - haven refuses a switchover to a replica that does not replicate.
 - The primary keeps serving until the target is less than 10s behind. If that takes longer than 60s, haven cancels the switchover.
@@ -243,4 +240,4 @@ use _/run/resource-agents_. OCF_ROOT comes from the environment of havend, and d
 
 # SEE ALSO
 
-*haven*(8), *haven.conf*(5), and _agents.md_ for examples
+*haven*(8), *haven.conf*(5)

@@ -56,8 +56,7 @@ offline or its readiness checks have no result. Acknowledging or silencing a wat
 
 # BATCHING AND RATE LIMITS
 
-One mail or webhook request contains all notifications that arrive within the time *gather*. The other alert types deliver each notification
-separately.
+Only *mail* and *webhook* alerts collect notifications; see *gather*.
 
 Beyond the rate limit *most*, notifications wait and are then combined into one message. Informational ones (*up*, *moved*, *acknowledged*
 and *resolved*) can use only three quarters of the limit, and are sent after those about failures.
@@ -113,7 +112,7 @@ A webhook with *style* = haven receives this object:
 - _subject_ is a node, a group, or WATCH:SERVICE@HOST, whose parts are also in _watch_, _service_ and _host_.
 - _node_ is the node that observed the event, and _time_ is the time of the event, in UTC.
 
-The delivery is successful if the webhook responds with an HTTP status from 200 to 299.
+An HTTP status from 200 to 299 confirms the delivery.
 
 # SETTINGS
 
@@ -171,7 +170,7 @@ types.
 	- *quorum*: quorum was lost.
 	- *acknowledged*: an operator has acknowledged a failure.
 	- *unknown*: a watched service cannot be checked.
-	- *problem*: a fault has lasted long enough to count as a problem in *haven health*; see *PROBLEMS*.
+	- *problem*: *haven health* has a new problem; see *PROBLEMS*.
 	- *resolved*: that problem has cleared.
 
 	Default: all types, without the problems that another type covers. A list of all types except *problem* and *resolved* means the same.
@@ -214,7 +213,7 @@ The program receives these variables in its environment, and also on standard in
 
 - *HAVEN_ALERT*: the notification type, such as *down* or *up* (see the *on* setting).
 - *HAVEN_EVENT*: the kind of the event that caused the notification, as *haven events* shows it.
-- *HAVEN_SUBJECT*: the node or group that the notification is about, or WATCH:SERVICE@HOST for a watched service.
+- *HAVEN_SUBJECT*: a node, a group, or WATCH:SERVICE@HOST.
 - *HAVEN_TEXT*: the message text.
 - *HAVEN_CLUSTER*: the cluster name.
 - *HAVEN_NODE*: the node that observed the event.
@@ -252,7 +251,7 @@ Sends notifications by SMTP.
 	File of trusted CA certificates for verifying the server. Default: the system's certificates.
 
 *gather* = _TIME_
-	Batching window. Notifications that arrive within this time are sent in one mail. Range: 0s to 1h. Default: 5s.
+	Time for which notifications are collected into one mail. Range: 0s to 1h. Default: 5s.
 
 ## alert webhook
 
@@ -278,7 +277,7 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 	File of trusted CA certificates for verifying the server. Default: the system's certificates.
 
 *gather* = _TIME_
-	Batching window. Notifications that arrive within this time are sent in one request. Range: 0s to 1h. Default: 1s.
+	Time for which notifications are collected into one request. Range: 0s to 1h. Default: 1s.
 
 ## alert mon
 
@@ -295,21 +294,9 @@ Writes each notification to the systemd journal or, if there is no journal, to s
 
 # EXAMPLES
 
-Monitor two web servers behind a router. While the router is down, failures of the web servers are not reported. The operators receive a
-reminder every four hours, and a failure that nobody acknowledges within 30 minutes is escalated.
+_health-checks.md_ has examples of watches. These alerts send reminders, and escalate an unacknowledged failure:
 
 ```
-watch routers {
-	hosts = {10.0.0.254}
-	service ping { check icmp { } }
-}
-
-watch farm {
-	hosts   = {10.1.0.11, 10.1.0.12}
-	depends = routers:ping
-	service http { check http { url = "http://%h/health"  interval = 5s } }
-}
-
 alert mail { to = ops@example.org  server = smtp://mail.example.org  every = 4h }
 alert mail { name = boss  to = boss@example.org  unacknowledged = 30m }
 ```

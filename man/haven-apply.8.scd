@@ -21,8 +21,7 @@ haven-apply - change the configuration or the key on all nodes, and collect a re
 
 # DESCRIPTION
 
-These commands can be run on any node. They do not use SSH, and they require root, because a configuration can run commands as root. The
-exit statuses are those of *haven*(8).
+These commands can be run on any node. They require root, and do not use SSH. The exit statuses are those of *haven*(8).
 
 # CHANGING THE CONFIGURATION
 
@@ -62,8 +61,8 @@ affect the copied files.
 *--confirm* _DURATION_
 	Restores the previous files on all nodes unless you run *haven confirm* on any node within _DURATION_ (at least 1s). The rollback stops
 	the groups that the change added. If a node reboots before you confirm, or its havend is stopped and started, the rollback happens at
-	once. No other change can be applied while a change is waiting for confirmation. *haven status* shows the remaining time in the line of
-	the local node. Changes to the list of nodes, the heartbeat links or the arbiter cannot be combined with this option.
+	once. Meanwhile, no other change can be applied, and *haven status* shows the remaining time. Changes to the list of nodes, the
+	heartbeat links or the arbiter cannot be combined with this option.
 
 *--force*
 	Applies the change although a group is predicted to stop, overwrites files that were edited locally on online nodes, and undoes a newer
@@ -77,8 +76,7 @@ affect the copied files.
 
 *--list*
 	Lists the last 20 versions of the configuration, and shows which version each node has. Each applied change creates a numbered version.
-	A configuration that was installed without *haven apply* gets a version number when *haven apply* replaces it, and is listed with the
-	state _found_.
+	A replaced configuration that was installed without *haven apply* is listed with the state _found_.
 
 *--restore* _VERSION_
 	Applies the files of that version again, as a new version.
@@ -86,15 +84,15 @@ affect the copied files.
 *--json*
 	Prints an object with the members *changed*, *dry_run*, *version* (the new number, or null), *differences* (a text for each node),
 	*effects*, *notes* (which include the warnings), *waiting* (the nodes that receive the change later) and *added*. Each element of
-	*effects* has the members *group*, *text* and *effect*, which is "added", "removed", "moves", "restarts" or "stays". The array *added*
-	has one element for each new group that was to be started, with the members *group*, *state* and *text*. With *--list*, the object has
-	the arrays *versions* and *nodes*. After a failure, it has *error*, and *reverted* if a rollback was attempted.
+	*effects* has the members *group*, *text* and *effect*, which is "added", "removed", "moves", "restarts" or "stays". *added* lists the
+	new groups that were to be started, each with *group*, *state* and *text*. With *--list*, the object has the arrays *versions* and
+	*nodes*. After a failure, it has *error*, and *reverted* if a rollback was attempted.
 
 ## Local edits
 
 If a node's configuration files have a local edit that the change would overwrite, even if only in a comment, *haven apply* names the node
-and changes nothing. Merge the edit into your file, and repeat the command with *--force*. Before a node overwrites a file whose contents
-are not stored in any version, it saves a copy in the same directory as _.NAME.before-VERSION_, and reports that it has done so.
+and changes nothing. Merge the edit into your file, and repeat the command with *--force*. Contents that no version stores are first saved
+in the same directory as _.NAME.before-VERSION_, which is reported.
 
 A node whose files were edited while it was offline keeps them, logs an error that *--list* also shows, and retries at least once a minute.
 Undo the edit, or run *haven apply --force*.
@@ -104,10 +102,8 @@ edit of an old copy. To undo the version deliberately, use *--restore* or *--for
 
 # ADDING AND REMOVING NODES
 
-To add a node, run *haven invite* _NODE_ _ADDRESS_; see *haven*(8).
-
-To remove one, stop havend on it, and run *haven apply --remove-node* _NODE_ on another node. The command deletes the node's section, its
-entries in groups and fence devices, and the devices that serve no other node from the main file, and applies the result.
+_operations.md_ has the procedures. With *--remove-node*, the command deletes the node's section, its entries in groups and fence devices,
+and the devices that serve no other node from the main file, and applies the result.
 
 If the result would be invalid, for example because an included file names the node, nothing is changed; edit the files yourself. An unknown
 node is not an error.
@@ -128,8 +124,7 @@ After such a change, the cluster also needs all nodes to complete one that you m
 configuration changes that are not in effect. If the command is interrupted, the cluster keeps working; run the command again.
 
 With *arbiter witness*, each call of *haven rotate-key* performs only one of the three steps. Copy the key file to the witness and restart
-the witness after each call. After the rotation, each server outside the cluster that receives mirrored files needs a new _mirror.conf_ from
-*haven files --receiver*.
+the witness after each call. After the rotation, each receiver of a mirror needs a new _mirror.conf_ from *haven files --receiver*.
 
 With *--json*, the output has *changed*, and *complete*, which is true after the last step.
 
@@ -138,8 +133,8 @@ With *--json*, the output has *changed*, and *complete*, which is true after the
 *haven report* writes a tar archive to _FILE_, which must not exist. The default is _haven-report-DATE-TIME.tar_ in the current directory.
 For each node, the archive has the configuration in effect, the status, the links, the problems, the health checks, the last 1000 events,
 the last 10000 lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names
-the nodes that it cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the
-archive) and *missing* (the nodes that sent no report).
+the nodes that it cannot reach, and still succeeds. With *--json*, it prints the members *file* (the path of the archive) and *missing* (the
+nodes that sent no report).
 
 The secrets that *haven check --print* hides are hidden in all files of the archive, except for words of fewer than four letters or digits.
 The key and password files are not read. haven cannot recognize other secrets that your programs write to the log, so review the archive
@@ -151,9 +146,9 @@ The commands connect to the nodes' heartbeat addresses, on the TCP port above th
 only for 30 seconds after another node has asked for it in a heartbeat. The client must connect from a node's address and prove that it has
 the key, and all data is encrypted. Serial links cannot be used, and NAT only with *local-address*.
 
-Because a configuration can contain commands, root on one node can use *haven apply* to run commands as root on all nodes. So can anyone who
-has the cluster key and can use a node's address, for example root on a witness in the same network. To prevent this, set *apply = no* in
-the *cluster* section. *haven report* then covers only the local node.
+Through the configuration, root on one node can run commands as root on all nodes. So can anyone who has the cluster key and can use a
+node's address, for example root on a witness in the same network. To prevent this, set *apply = no* in the *cluster* section. *haven
+report* then covers only the local node.
 
 # SEE ALSO
 

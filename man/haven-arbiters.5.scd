@@ -7,7 +7,7 @@ haven-arbiters - quorum tiebreakers of a haven cluster
 # DESCRIPTION
 
 This page describes the *arbiter* section of *haven.conf*(5). _arbiters.md_ explains how to choose an arbiter. For *arbiter fence*, see
-*haven-fencing*(5). If only the arbiter fails, the groups keep running, and *haven status* warns.
+*haven-fencing*(5).
 
 # SECTIONS
 
@@ -35,8 +35,7 @@ A strong arbiter on a shared disk, which is initialized once with *haven disk in
 
 To obtain the vote, the leader writes to the disk and then reads from it. Both must finish within the lease minus 1.5 heartbeat intervals,
 which is 290 ms with the default timing. Otherwise the groups stop until the disk responds. Each later renewal may take up to 2.4 s with the
-default *dead* of this section. *haven check* reports both limits, and *haven disk measure* the latency of the device. A separate process,
-_haven-disk_, reads the disk once per heartbeat interval, so a slow disk blocks nothing else.
+default *dead* of this section. *haven check* reports both limits, and *haven disk measure* the latency of the device.
 
 *device* = _PATH_
 	Path of the shared block device. Use a name that does not change across reboots, such as _/dev/disk/by-id/..._. Instead of a block
@@ -57,26 +56,24 @@ A strong arbiter on a third machine; see *WITNESS* in *havend*(8). A new cluster
 of two nodes must be up.
 
 *address* = _LIST_
-	Addresses of the witness. All addresses must belong to the same witness machine; haven uses them as alternative network paths. At most 8
-	addresses. Required.
+	Addresses of one witness, which haven uses as alternative network paths. At most 8 addresses. Required.
 
 *port* = _PORT_
 	UDP port of the witness. Range: 1 to 65535. Default: 6941.
 
 ## arbiter etcd
 
-A strong arbiter whose vote is a key in an external etcd cluster (3.4 or later), updated by compare-and-swap. To save storage, a leader that
-has renewed the vote 600 times in a row moves it to a second key, whose name ends in _!_, and then only reads it.
+A strong arbiter whose vote is a key in an external etcd cluster (3.4 or later), updated by compare-and-swap. haven also uses a second key,
+whose name ends in _!_.
 
 If the key is deleted, or a node reads an older value than before, as after a restore, etcd cannot vote until the leader has recreated the
-key. That requires more than half of the nodes. etcd's users and roles are not supported. A full etcd cannot grant a new vote, so enable
-automatic compaction (_--auto-compaction-retention_).
+key. That requires more than half of the nodes. Enable _--auto-compaction-retention_, and protect the key as _arbiters.md_ describes.
 
 *endpoint* = _LIST_
 	URLs of members of one etcd cluster, such as https://10.0.0.9:2379. haven tries the URLs one after another. Required.
 
 *key-prefix* = _TEXT_
-	Prefix of the etcd key that stores the vote. The full key name is this prefix followed by the cluster name. Default: /haven/.
+	The name of the etcd key is this prefix followed by the cluster name. Default: /haven/.
 
 *ca* = _PATH_
 	With https, the file of CA certificates used to verify the etcd members. Default: the system's CA certificates.

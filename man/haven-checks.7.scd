@@ -12,8 +12,8 @@ A health check tests a service repeatedly, and each test is a _probe_. Checks ar
 check KIND { setting = value }
 ```
 
-Checks run concurrently in the unprivileged process _haven-checker_, the only one that parses the responses. Each director has a checker of
-its own. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
+Checks run concurrently in the unprivileged process _haven-checker_. A response is limited to 64 KiB of headers and 1 MiB of body, and must
+arrive within the check's *timeout*.
 
 ## States
 
@@ -277,8 +277,8 @@ default *timeout* of one second, so set a longer timeout.
 	A *mon* monitor also receives these environment variables:
 
 	- MON_LAST_SUMMARY and MON_LAST_OUTPUT (up to 4 KiB), which contain the output of the previous probe.
-	- MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS, which are the Unix times of the last and first failure
-	  and of the last and first success since the checker process started.
+	- MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS, which are Unix times, and are reset when the checker
+	  starts.
 	- MON_STATEDIR, MON_LOGDIR and MON_CFBASEDIR, which have the same values as in Debian's mon package.
 	- MON_GROUP, which is the first host passed to the command, and MON_SERVICE, which is the program name up to the first dot.
 	- MON_DESCRIPTION and MON_DEPEND_STATUS, which are empty.
@@ -304,8 +304,7 @@ default *timeout* of one second, so set a longer timeout.
 	Both are names, not numbers. The command can use *sudo*(8) and setuid programs. Make sure that no less privileged user can modify the
 	program, because haven does not test that.
 
-	Such checks run in a separate checker, which probes no network service and has a privileged helper, so havend must run as root. A failed
-	lookup of the user is a local error. Default: the checker user.
+	havend must run as root. A failed lookup of the user is a local error. Default: the checker user.
 
 ## check file
 
@@ -422,13 +421,11 @@ node. *haven checks --try* waits for a trap for the *timeout*.
 	The check fails if no trap has arrived for this long. 0s means no limit. Range: 0s to 8784h. Default: 0s.
 
 *lasts* = _TIME_
-	A failure that a trap has reported is cleared after this time, unless another trap arrives. With 0s, the failure remains until the next
-	trap. Range: 0s to 8784h. Default: 0s.
+	Time after which a reported failure is cleared. With 0s, the failure remains until the next trap. Range: 0s to 8784h. Default: 0s.
 
 ## Checks of other application protocols
 
-The check types *ftp*, *smtp*, *imap*, *pop3*, *ldap*, *redis*, *postgresql*, *mysql*, *sip* and *radius* are described in
-*haven-protocol-checks*(7).
+*haven-protocol-checks*(7) describes *ftp*, *smtp*, *imap*, *pop3*, *ldap*, *redis*, *postgresql*, *mysql*, *sip* and *radius*.
 
 # EXAMPLES
 

@@ -17,8 +17,7 @@ address 203.0.113.10/32 {
 # DESCRIPTION
 
 If an *address* section of *haven.conf*(5) has a *provider*, haven asks that provider's API to route the address to the active node, and
-keeps verifying the result. The built-in providers have been tested against local imitations of their APIs, not against the providers
-themselves. _cloud.md_ is the guide.
+keeps verifying the result. _cloud.md_ is the guide, and says what has been tested.
 
 ## Start and stop
 
@@ -59,8 +58,8 @@ An error of the API does not affect a running group whose address is in place. O
   until you run *haven clear* there.
 - If the API reports that its rate limit is exceeded, the node pauses its reads or its assignments, whichever was throttled. The pause
   follows the header Retry-After, up to 5 minutes, and is longer if the error persists.
-- If the provider refuses four assignments in a row, for example because of a missing permission, the node does not wait for
-  *provider-timeout*. The group moves to another node if one is healthy, and otherwise the node keeps trying.
+- If the provider refuses four assignments in a row, for example because of a missing permission, the node gives way to a healthy node, if
+  there is one, without waiting for *provider-timeout*.
 
 A node keeps the provider's identifiers, the contents of the credentials file, and its temporary key or token until it has obtained new
 ones, or until havend restarts. A failover therefore works while the metadata service or the identity service is down.
@@ -107,8 +106,8 @@ For a script, the pauses between retries grow to an eighth of *provider-interval
 	address moves with it. The check cannot test the permission to assign the address.
 
 *aws-elastic*
-	An Elastic IP, which haven associates with the primary private address of the node's interface. AWS translates the traffic to that
-	private address, so the services must listen there. An interface can have only one such address. The check makes a dry run.
+	An Elastic IP, which haven associates with the primary private address of the node's interface. An interface can have only one such
+	address. The check makes a dry run.
 
 *aws-route*
 	An address outside the VPC's range, IPv4 or IPv6, for which each table in *provider-route-tables* has a host route. haven points these
@@ -116,9 +115,9 @@ For a script, the pauses between retries grow to an eighth of *provider-interval
 	The check makes a dry run, and verifies that the interface's source/destination check is disabled.
 
 *openstack-floating*
-	A floating IP of OpenStack, which haven associates with the first fixed IPv4 address of the node's port. OpenStack translates the
-	traffic to that fixed address, so the services must listen there. A port can have only one such address. The check logs in and rejects
-	a credential that has only the role *reader*, but cannot test the permission to update the floating IP.
+	A floating IP of OpenStack, which haven associates with the first fixed IPv4 address of the node's port. A port can have only one such
+	address. The check logs in and rejects a credential that has only the role *reader*, but cannot test the permission to update the
+	floating IP.
 
 *script*
 	Any other provider. See *PROVIDER SCRIPTS*.
@@ -128,8 +127,7 @@ interface. The configuration is therefore the same on all nodes.
 
 # CREDENTIALS
 
-The file that *provider-credentials* names must exist on every node of the group, and must not be accessible to other users than its owner
-(mode 0600). Its contents depend on the provider:
+The file that *provider-credentials* names must exist on every node of the group, with the mode 0600. Its contents depend on the provider:
 
 Hetzner Cloud
 	The API token, on the first line.
@@ -181,9 +179,9 @@ The file _examples/cloud/hetzner-robot_ in the documentation directory is an exa
 
 # LIMITS
 
-The lease filter has no effect on traffic that the provider translates to the node's own address (*aws-elastic*, *openstack-floating*). Such
-traffic reaches the previous node until the provider has moved the address. Let haven start and stop the service, so that the service does
-not answer there.
+With *aws-elastic* and *openstack-floating*, the provider translates the traffic to the node's own address, on which the services must
+listen. The lease filter has no effect on such traffic, which reaches the previous node until the provider has moved the address. Let haven
+start and stop the service, so that the service does not answer there.
 
 haven connects to the API directly, and does not use an HTTP proxy.
 

@@ -84,8 +84,7 @@ copying or rewinding. With *synchronous-strict*, commits wait for as long as the
 	With *restart*, proceeds although the switchover is predicted to cause an outage; see *move* in *haven*(8).
 
 *--accept-loss*
-	With *rebuild*, allows haven to delete old data that might contain changes that the primary lacks. With *adopt*, confirms that the
-	database loses every write that is not in the data directory on _NODE_.
+	Gives up the writes that the primary lacks (*rebuild*), or that the data on _NODE_ lacks (*adopt*).
 
 *--json*
 	Prints one JSON object per line, with the members *operation*, *group*, *node* (null for the whole group), *state* and *text*. *state*
@@ -96,7 +95,7 @@ copying or rewinding. With *synchronous-strict*, commits wait for as long as the
 
 # EXIT STATUS
 
-0 if the operation has finished, 1 if it was refused or has failed, 2 for a usage error, and 3 if havend is not running.
+As in *haven*(8).
 
 # SEE ALSO
 

@@ -17,8 +17,7 @@ group shop-db {
 # DESCRIPTION
 
 A *postgresql*, *mariadb* or *mysql* section in a group of *haven.conf*(5) runs a replicated database, and a *drbd* section a replicated
-disk. The node that runs the group is the primary, and the other nodes of the group are replicas. haven starts the servers, sets up
-replication, and resynchronizes a node that returns.
+disk. The group's owner is the primary. haven starts the servers, sets up replication, and resynchronizes a node that returns.
 
 A group can contain one database, which starts before its other resources. Disable the server's systemd unit. A cluster with an even number
 of nodes needs an arbiter of the type witness, disk, etcd, fence or majority. With *accept-split*, the group runs without one, and a network
@@ -32,15 +31,13 @@ true for the primary and each synchronous replica. The members "asynchronous", "
 ## postgresql
 
 A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the group must have the same PostgreSQL version, 13 or later
-(the test suite runs 15, a reboot with 14 and 18, and replication, slots and a power cut with 18). *haven-postgresql*(5) describes the
-parameters that haven overrides, and how haven treats the server's data.
+(the test suite runs 15, a reboot with 14 and 18, and replication, slots and a power cut with 18). See also *haven-postgresql*(5).
 
 *data* = _PATH_
 	The data directory, which has the same path on every node. See *First start*. Required.
 
 *port* = _NUMBER_
-	The TCP port of the server. 0 selects the port in the server's configuration, or 5432 if none is set there.
-	Range: 0 to 65535. Default: 0.
+	The TCP port. 0 selects the server's configured port, or else 5432. Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
 	The server's configuration file. Default: _/etc/postgresql/VERSION/NAME/postgresql.conf_ if *data* is
@@ -54,21 +51,19 @@ parameters that haven overrides, and how haven treats the server's data.
 	The user that runs the server and owns the data. Default: postgres.
 
 *replication-tls* = *prefer*|*require*|*verify*
-	Encryption of the connections between the nodes' servers. With *prefer*, TLS is used if the primary offers it. With *require*, a
-	connection without TLS is refused. With *verify*, the replica also checks the primary's certificate. The certificate must be issued by
-	an authority in *replication-ca*, and must contain the primary's IP address. Default: prefer.
+	Encryption of the connections between the nodes' servers. *prefer* uses TLS if the primary offers it, and *require* refuses other
+	connections. With *verify*, the primary's certificate must also come from an authority in *replication-ca*, and contain the primary's IP
+	address. Default: prefer.
 
 *replication-ca* = _PATH_
-	The file with the trusted certificates for *replication-tls = verify*, in PEM format. The account that runs the database server must be
-	able to read this file. Default: none.
+	The PEM file of trusted certificates for *replication-tls = verify*, which *user* must be able to read. Default: none.
 
 *asynchronous* = _LIST_
 	Nodes whose replicas commits never wait for, and that haven never promotes automatically. Default: none.
 
 *delay* = _LIST_
-	Entries of the form *"NODE=TIME"*, such as *{"gamma=1h"}*. The replica on _NODE_ applies each transaction only when _TIME_ has passed
-	since the commit on the primary. A delayed replica is always asynchronous. _TIME_ is a whole number of seconds from 1s to 336h.
-	Default: none.
+	Entries of the form *"NODE=TIME"*, such as *{"gamma=1h"}*. The replica on _NODE_ applies each transaction _TIME_ after its commit. A
+	delayed replica is always asynchronous. _TIME_ is a whole number of seconds from 1s to 336h. Default: none.
 
 *never-promote* = _LIST_
 	Nodes that haven never makes the primary automatically. Commits still wait for the replicas on these nodes. Default: none.
@@ -98,8 +93,7 @@ A *mariadb* _NAME_ { } section defines a MariaDB server (the test suite runs 10.
 	The data directory, such as _/var/lib/mysql_. Required.
 
 *port* = _NUMBER_
-	The TCP port of the server. 0 selects the port in the server's configuration, or 3306 if none is set there.
-	Range: 0 to 65535. Default: 0.
+	The TCP port. 0 selects the server's configured port, or else 3306. Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
 	The server's configuration file. Default: the option file that MariaDB reads when none is specified.
@@ -150,8 +144,7 @@ nodes need the same version, or a full copy can fail. See also the section *MYSQ
 	The data directory, such as _/var/lib/mysql_. Required.
 
 *port* = _NUMBER_
-	The TCP port of the server. 0 selects the port in the server's configuration, or 3306 if none is set there.
-	Range: 0 to 65535. Default: 0.
+	The TCP port. 0 selects the server's configured port, or else 3306. Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
 	The server's configuration file. Default: _/etc/mysql/my.cnf_, or else _/etc/my.cnf_.
@@ -199,8 +192,8 @@ A *drbd* _NAME_ { } section in a group of two nodes defines a disk that DRBD rep
 haven is tested with DRBD 8.4; for DRBD 9, the tests verify only that its utilities accept the resource file. See also the section *DRBD*.
 
 *disk* = _PATH_
-	The backing partition or logical volume on both nodes. The smaller disk determines the size of the device. After you change *disk* or
-	*device*, restart havend on one node, and on the other when the first is synchronous again. Required.
+	The backing partition or logical volume on both nodes. The smaller disk determines the size of the device. To change *disk* or *device*,
+	see _drbd.md_. Required.
 
 *device* = _PATH_
 	The DRBD device. Mount this device, not the backing disk. Each *drbd* section needs its own device. Default: /dev/drbd0.
@@ -241,10 +234,9 @@ recorded that it is no longer synchronous. When the primary fails, a synchronous
 Replication uses the first address of each node. If only that link fails, commits wait for up to 12 seconds, while the nodes find out which
 of them has lost its network. If it is the primary, the replica takes over.
 
-With two nodes and *arbiter fence*, the group is also blocked if one node boots while the other is powered off, because the other might have
-accepted writes meanwhile.
+With *arbiter fence*, the group is also blocked if a node boots alone, because the other might have newer writes.
 
-A node that returns rolls back the unacknowledged writes that only it has, catches up, and becomes synchronous again.
+A node that returns rolls back its unacknowledged writes, catches up, and becomes synchronous again.
 
 ## Data that an operator did not choose
 
@@ -261,13 +253,12 @@ database, stop the group, move the kept directory into the place of the data dir
 
 ## Asynchronous, delayed and never-promoted replicas
 
-haven never automatically promotes a node that is named in *asynchronous*, *delay* or *never-promote*, and does not count it when it
-predicts a failover. The settings must leave at least one node that can become the primary. *haven reload* applies them; a primary that is
-added to one of them remains the primary until the group next moves.
+Nodes in *asynchronous*, *delay* or *never-promote* do not count when haven predicts a failover. The settings must leave at least one node
+that can become the primary. *haven reload* applies them; a primary that is added to one of them remains the primary until the group next
+moves.
 
 *haven move* _GROUP_ _NODE_ switches over without loss to a node that only *asynchronous* names. The replica first becomes synchronous, so
-commits wait for it during the move. In all other cases, add *--accept-loss*. Writes that the replica has not received are then lost, and a
-delayed replica first applies everything that it has received. _replicas.md_ has the procedure, also for a cluster without a quorum.
+commits wait for it during the move. All other cases require *--accept-loss*; see _replicas.md_.
 
 If only a never-promoted PostgreSQL replica, or one in standby, has all acknowledged writes, another replica fetches the missing WAL from it
 and is then promoted without loss. If that WAL has been removed, the replica takes a full copy first. The group is *blocked* meanwhile.
@@ -277,20 +268,18 @@ synchronized. A replica that is new, was rewound or was copied again starts with
 
 After a failover or a restart, a delayed PostgreSQL replica replays its own WAL before it connects to the primary, which can take as long as
 the delay. A delayed MariaDB replica downloads its unapplied transactions again, and needs a full copy if the new primary's binary logs do
-not reach back far enough. The primary must therefore keep its logs for longer than the delay (*max_slot_wal_keep_size*,
-*binlog_expire_logs_seconds*).
+not reach back far enough.
 
 ## Strict mode
 
 With *synchronous-strict = yes*, commits wait until a replica has become synchronous and has confirmed them; a replica that is configured as
 asynchronous does not count. Reads continue, and *haven health* reports *writes-suspended*.
 
-Commits also wait at the first start and after each move, until the new primary has a synchronous replica. A group therefore needs three
-nodes to accept writes while one is down.
+Commits also wait at the first start and after each move, until the new primary has a synchronous replica.
 
-A waiting transaction is already stored on the primary, and can take effect even if its client cancels it or disconnects. With MariaDB, a
-commit could wait forever: its locks can block the copy to a new replica, and a replica never confirms what it received before it became
-synchronous. haven then disconnects the primary's clients, and logs an event.
+A waiting transaction can take effect even if its client cancels it or disconnects. With MariaDB, a commit could wait forever: its locks can
+block the copy to a new replica, and a replica never confirms what it received before it became synchronous. haven then disconnects the
+primary's clients, and logs an event.
 
 ## Hung primary
 
@@ -346,8 +335,8 @@ A switchover of PostgreSQL also waits for the replica's copies of failover slots
 
 haven ends database sessions that would delay a promotion or a shutdown, and logs an event:
 
-- Before it promotes a PostgreSQL replica, haven ends the sessions whose locks or snapshots block WAL replay. haven does so regardless of
-  *max_standby_streaming_delay*.
+- Before it promotes a PostgreSQL replica, haven ends the sessions whose locks or snapshots block WAL replay. *max_standby_streaming_delay*
+  does not apply.
 - Before it promotes a MariaDB replica, haven ends all client sessions if a lock blocks replication or would block writes. *FLUSH TABLES
   WITH READ LOCK* and *BACKUP STAGE* take such locks.
 - When a PostgreSQL server shuts down, replication clients outside the cluster have 2 seconds to confirm the last WAL. haven then closes
@@ -399,8 +388,7 @@ copy. That takes at most 1.3 seconds, plus the time to apply them. Replicas appl
 
 ## Options that haven overrides
 
-haven does not edit the option files, but overrides these options when it starts the server. *haven check* shows each override with the
-value that it replaces.
+haven overrides these options without editing the option files. *haven check* shows the values that they replace.
 
 *binlog_format*
 	Set to ROW, because a statement can have a different result on a replica. Give every large table a primary key, because a replica
@@ -424,7 +412,7 @@ value that it replaces.
 	Set to ON, ON, ON and 5 seconds, respectively.
 
 *relay_log*, *relay_log_index*, *relay_log_info_file*, *master_info_file*
-	Set to the files _haven-relay_, _haven-relay.index_, _relay-log.info_ and _master.info_, respectively, in the data directory.
+	Set to _haven-relay_, _haven-relay.index_, _relay-log.info_ and _master.info_, respectively, in the data directory.
 
 *relay_log_recovery*
 	Set to OFF, because relay log recovery would discard transactions that the replica has acknowledged but not yet applied.
@@ -440,8 +428,8 @@ value that it replaces.
 	haven adds the node's address, the group's virtual IPs, and those of groups that read from this database (*reads*). With
 	*skip_networking*, the server listens only on these. A virtual IP that is added later requires a restart.
 
-haven does not override your settings for *log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs. By default, the binary
-logs are named _haven-bin_, are stored in the data directory, and expire after three days.
+haven keeps your settings for *log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs. By default, the binary logs are
+named _haven-bin_, are stored in the data directory, and expire after three days.
 
 If *skip_name_resolve* is off and the nodes are not in _/etc/hosts_, haven limits the server's reverse lookups to one second for each name
 server, so that replication works while DNS is down.
@@ -498,7 +486,7 @@ Every 10 seconds, haven checks each running server for faults that would show on
 ## Non-transactional tables
 
 MariaDB cannot keep MyISAM, Aria, CSV, ARCHIVE and MEMORY tables consistent with its binary log across a crash. *haven check* and *haven
-status* list them. Convert them with *ALTER TABLE* _NAME_ *ENGINE=InnoDB* to avoid these limits:
+status* list them. They have these limits:
 
 - Except for MEMORY tables, a server that crashed needs a full copy before it replicates again.
 - If a crashed server becomes the primary, these tables might contain a partly executed statement, and CSV tables might lack acknowledged
@@ -513,9 +501,9 @@ whose relay log cannot be read, must catch up before it can be promoted.
 
 A replica can be promoted only while its GTID history (*gtid_binlog_state*) is contained in the primary's. haven compares the histories
 twice a second, and checks before a promotion that each GTID domain ends with a replicated transaction. A replica that has a transaction of
-its own, or that cannot apply a transaction, copies all data from the primary again (a full copy). Even *FLUSH PRIVILEGES* and *ANALYZE
-TABLE* are such transactions; on a replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. A change made with *sql_log_bin* = 0 has no GTID,
-and is not detected. After three full copies less than 30 minutes apart, a replica stops replicating until 30 minutes after the third.
+its own, or that cannot apply a transaction, takes a full copy. Even *FLUSH PRIVILEGES* and *ANALYZE TABLE* are such transactions; on a
+replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. A change made with *sql_log_bin* = 0 has no GTID, and is not detected. After three
+full copies less than 30 minutes apart, a replica stops replicating until 30 minutes after the third.
 
 A server that was started outside haven can have changed the data without a trace. A replica then cannot be promoted until it has taken a
 full copy. The last primary can be promoted again, in which case the replicas take a full copy. The replaced data is preserved.
@@ -554,8 +542,7 @@ replica.
 
 ## Options that haven overrides in MySQL
 
-*haven check* shows each override with the value that it replaces. *datadir*, *port*, *pid_file*, *socket*, *bind_address*,
-*skip_networking* and the replication filters are treated as in MariaDB.
+*datadir*, *port*, *pid_file*, *socket*, *bind_address*, *skip_networking* and the replication filters are treated as in MariaDB.
 
 *gtid_mode*, *enforce_gtid_consistency*, *log_bin*, *log_replica_updates*, *binlog_order_commits*, *skip_replica_start*
 	Enabled. The binary log keeps its name and its expiry.
@@ -650,7 +637,7 @@ overwrite that node's disk.
 
 ## Growing a disk
 
-Enlarge the backing disk on both nodes. When the replica is synchronous, run *drbdadm resize NAME* on the primary, and grow the file system.
+_drbd.md_ has the procedure, which requires a synchronous replica.
 
 If the disk grew while DRBD was down, or the node rebooted before the resize, haven moves the metadata to the new end with *drbdadm
 check-resize*. That needs the previous size, which DRBD records in _/var/lib/drbd_. If the record is lost, restore it or shrink the disk to
@@ -698,33 +685,7 @@ UUID begins with 68617665-6e00 in *gtid_purged*, when data that an operator has 
 
 # EXAMPLES
 
-A PostgreSQL primary and replica, with a second virtual IP for clients that only read:
-
-```
-group shop-db {
-	nodes = {alpha, beta}
-	postgresql main { data = /var/lib/postgresql/15/main }
-	address 10.0.0.100/24 { }
-}
-
-group shop-read {
-	nodes = {alpha, beta}
-	reads = shop-db
-	lag = 10s
-	address 10.0.0.101/24 { }
-}
-```
-
-A file system on a disk that DRBD replicates:
-
-```
-group files {
-	nodes = {alpha, beta}
-	drbd files { disk = /dev/vg0/files }
-	filesystem /srv/files { device = /dev/drbd0 }
-	address 10.0.0.111/24 { }
-}
-```
+See _databases.md_, _mariadb.md_, _mysql.md_, _replicas.md_ and _drbd.md_.
 
 # SEE ALSO
 

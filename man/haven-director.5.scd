@@ -19,8 +19,8 @@ Every node of the group checks the real servers continuously, so a node that tak
 	*net.ipv4.ip_forward = 1*.
 
 *direct*
-	Direct routing to a server on the same network, which replies to the client directly. The server must use the port of the virtual
-	service, and must have the virtual IP on its loopback interface without answering ARP requests for it; see *realserver*.
+	Direct routing to a server on the same network. The server must use the port of the virtual service, and must have the virtual IP on its
+	loopback interface without answering ARP requests for it; see *realserver*.
 
 *tunnel*
 	Like *direct*, but the director encapsulates the packets, so the server can be on any network. The server's tunnel interface (*tunl0*)
@@ -29,8 +29,8 @@ Every node of the group checks the real servers continuously, so a node that tak
 # DIRECTORS THAT ARE ALSO REAL SERVERS
 
 This setup requires two groups; see *EXAMPLES*. One has *everywhere = yes*, and contains *realserver* and the service. The other contains
-the *director*, with *forward = direct*, and the *address*. Both nodes have the virtual IP on the loopback interface, and only the active
-director answers ARP requests and neighbor solicitations for it.
+the *director*, with *forward = direct*, and the *address*. Only the active director answers ARP requests and neighbor solicitations for the
+virtual IP.
 
 The table of the standby director lists only the local node, so that packets are not forwarded back. A node counts as a real server if an
 address of one of its interfaces or *realserver* resources is listed as one.
@@ -41,9 +41,8 @@ A server is healthy while it passes all checks of its pool, or has not been chec
 few other servers are left. The setting *failed* decides whether a failed server is removed from the table or _quiesced_, that is, given
 weight 0. A drained server does not count as healthy.
 
-A virtual service goes down when fewer than *quorum-down* servers are healthy, and comes up again at *quorum*. These settings are unrelated
-to the quorum of the cluster. While the service is down, its *fallback* server receives the new connections, and the healthy servers finish
-their open ones.
+The *quorum* of a virtual service is unrelated to that of the cluster. While the service is down, its *fallback* server receives the new
+connections, and the healthy servers finish their open ones.
 
 # PERSISTENT AND UDP CLIENTS
 
@@ -70,9 +69,9 @@ changes only the entries that differ, and does not affect the connections to the
 
 # LDIRECTORD FILES
 
-The director serves the virtual services of its *ldirectord* files in addition to those in *haven.conf*(5). A real server from such a file
-enters the table only after its health check has succeeded. Each file is checked for changes every two seconds. A changed file is read at
-once if it contains *autoreload = yes*, and otherwise at the next *haven reload*.
+The services of *ldirectord* files supplement those in *haven.conf*(5). A real server from such a file enters the table only after its
+health check has succeeded. Each file is checked for changes every two seconds. A changed file is read at once if it contains *autoreload =
+yes*, and otherwise at the next *haven reload*.
 
 If a file is invalid, the table stays unchanged, and the log and *haven events* report the location of the error. The corrected file is read
 again. If the director has never read a valid version, it does not start, and its group moves to another node. See also
@@ -96,9 +95,8 @@ servers healthy.
 
 # NFTABLES BACKEND
 
-With *backend = nft*, nftables balances the load instead of IPVS. This backend supports only NAT (*forward = masq*), and uses a dedicated
-nftables table, _haven.GROUP.DIRECTOR_. It requires a kernel with nftables and conntrack, and haven must be built with libnftables. The
-settings, health checks and commands are the same as with IPVS, with these exceptions:
+This backend supports only NAT (*forward = masq*), and uses the nftables table _haven.GROUP.DIRECTOR_. It requires a kernel with nftables
+and conntrack, and haven must be built with libnftables. It differs from IPVS as follows:
 
 - The schedulers are *rr*, *wrr* (the default), *sh* and *mh*. The last two are identical: a consistent hash of the client address, so
   adding or removing a server moves only a few clients.
@@ -135,16 +133,15 @@ virtual IPs do.
 	have this setting, because the kernel synchronizes all virtual services together. Default: none.
 
 *sync-id* = _NUMBER_
-	Identifier in the connection synchronization messages. If several pairs of directors share a network, give each pair a different value.
-	Range: 0 to 255. Default: 0.
+	Identifier in the synchronization messages. Each pair of directors on a network needs its own. Range: 0 to 255. Default: 0.
 
 *ldirectord* = _LIST_
 	Absolute paths of files in *ldirectord.cf* format, each of at most 8 MiB; see *LDIRECTORD FILES*. *haven check* validates the files, and
 	*haven reload* reports their changes. Host names are resolved through _/etc/hosts_ only. Default: none.
 
 *sweep* = *yes*|*no*
-	Whether to remove virtual services that other programs have set up in this kernel. This option can be enabled only if the configuration
-	has no other director. Default: no.
+	Whether to remove virtual services that other programs have set up in this kernel. The configuration must then have no other director.
+	Default: no.
 
 ## realserver
 
@@ -161,8 +158,7 @@ seconds.
 
 ## pool
 
-A pool is a set of up to 1024 real servers that provide the same service. Its settings apply to every server whose *real* section does not
-override them.
+A pool is a set of up to 1024 real servers that provide the same service.
 
 A check in a pool runs against every server. Omit its address, and its port unless that differs from the server's. In the other settings of
 the check, *%h* stands for the server's address and *%p* for its port, as in url = "http://%h:%p/health".
@@ -199,8 +195,7 @@ the check, *%h* stands for the server's address and *%p* for its port, as in url
 ## real
 
 *real* _ADDRESS_[:_PORT_] { } defines one server of a pool. The port defaults to that of the virtual service, and can differ from it only
-with *forward = masq*. The following settings override those of the *pool* for this server. The defaults apply if the pool does not have the
-setting either.
+with *forward = masq*. The following settings override those of the *pool*, and have the same defaults.
 
 *forward* = _WORD_
 	*masq*, *direct* or *tunnel*. Default: masq.
@@ -268,8 +263,7 @@ all ports, and must have the *persistence* setting.
 	Alternative way to identify clients for persistence. The value *sip* identifies clients by their SIP Call-ID. Default: none.
 
 *fallback* = _ADDRESS_:_PORT_
-	Server that receives the new connections while the virtual service is down. Without one, the remaining healthy servers continue to
-	receive them. Default: none.
+	Server for new connections while the virtual service is down. Without one, the remaining healthy servers receive them. Default: none.
 
 *fallback-forward* = _WORD_
 	Forwarding method for the fallback server: *masq*, *direct* or *tunnel*. Default: masq.
@@ -290,11 +284,10 @@ all ports, and must have the *persistence* setting.
 	Range: 0 to 1024. Default: 0.
 
 *on-down* = _COMMAND_
-	Command to run when the virtual service goes down, because too many of its real servers have failed or are drained. See *STATE CHANGE
-	COMMANDS*. Default: none.
+	Command to run when the virtual service goes down. See *STATE CHANGE COMMANDS*. Default: none.
 
 *on-up* = _COMMAND_
-	Command to run when the virtual service comes up: when haven starts, and when the service reaches its *quorum* again. Default: none.
+	Command to run when the virtual service comes up. Default: none.
 
 # STATE CHANGE COMMANDS
 
@@ -326,53 +319,12 @@ haven kills a command after 60 seconds. A command that fails is reported in *hav
 # KERNEL MODULES
 
 With *backend = ipvs*, the kernel loads the *ip_vs* module and the scheduler modules (such as *ip_vs_wlc*) on demand. If a module is
-missing, the director fails to start and reports the reason, and the group moves to another node.
+missing, the director fails to start.
 
 # EXAMPLES
 
-Two directors balance HTTP over two real servers with NAT. Clients connect to 10.0.0.111, and the servers use 192.168.0.1 as their
-gateway. Connections are synchronized over eth1. If both servers fail, a local server on port 8080 receives the new connections.
-
-```
-group lb {
-    nodes = {alpha, beta}
-    director front {
-        sync-interface = eth1
-        pool farm {
-            real 192.168.0.11:80 { }
-            real 192.168.0.12:80 { weight = 2 }
-            check http { url = "http://%h:%p/health" }
-        }
-        virtual 10.0.0.111:80 { pool = farm  fallback = 127.0.0.1:8080 }
-    }
-    address 10.0.0.111/24 { device = eth0 }
-    address 192.168.0.1/24 { device = eth1 }
-}
-```
-
-Two nodes, with the addresses 10.0.0.1 and 10.0.0.2, are both directors and real servers:
-
-```
-group servers {
-    nodes = {alpha, beta}
-    everywhere = yes
-    realserver 10.0.0.111 { }
-    service nginx { }
-}
-group lb {
-    nodes = {alpha, beta}
-    director web {
-        pool both {
-            forward = direct
-            real 10.0.0.1:80 { }
-            real 10.0.0.2:80 { }
-            check http { url = "http://%h:%p/" }
-        }
-        virtual 10.0.0.111:80 { pool = both  scheduler = sh }
-    }
-    address 10.0.0.111/24 { device = eth0 }
-}
-```
+_load-balancing.md_ configures two directors with NAT. _examples/two-directors-that-serve.conf_ has two nodes that are both directors and
+real servers.
 
 # SEE ALSO
 

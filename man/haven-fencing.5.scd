@@ -6,8 +6,7 @@ haven-fencing - watchdogs and fence devices in a haven cluster
 
 # DESCRIPTION
 
-Fencing resets an unresponsive node or powers it off, so that another node can start its groups with *exclusive = data*. The sections on
-this page belong at the top level of *haven.conf*(5).
+The sections on this page belong at the top level of *haven.conf*(5). _arbiters.md_ is the guide.
 
 # SECTIONS
 
@@ -17,11 +16,9 @@ With a *watchdog* { } section, every node uses a watchdog device. The kernel's *
 better. The node is reset if it hangs, or if its lease has expired while an exclusive resource is still running.
 
 If the watchdog of an unresponsive node was armed, the other nodes take over its groups with *exclusive = data* after twice *timeout*, plus
-*reset*, plus a margin for clock drift. The timeout counts twice because Linux sends one last keepalive when the process that has the device
-open is killed. With *arbiter ping* or *arbiter none*, the watchdog proves nothing, because the node might keep sending keepalives on the
-other side of a partition.
+*reset*, plus a margin for clock drift. With *arbiter ping* or *arbiter none*, the watchdog proves nothing.
 
-Some drivers disarm the watchdog when that process is killed. haven then reports *watchdog-unreliable*; load the driver with *nowayout=1*. A
+Some drivers disarm the watchdog when havend is killed. haven then reports *watchdog-unreliable*; load the driver with *nowayout=1*. A
 failure to arm the watchdog is reported and retried every 10 s. Only a clean shutdown of havend or *haven detach* disarms the watchdog. Its
 settings cannot be changed while havend runs.
 
@@ -98,8 +95,7 @@ A node is powered off automatically at most three times in ten minutes, and afte
 	With *yes*, each node runs the agent's *on* action for itself when havend starts; see *STORAGE FENCING*. Default: no.
 
 *confirm* = *yes*|*no*
-	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
-	query. Default: yes.
+	Whether haven queries the power status after the *off* action. Use *no* for devices without that query. Default: yes.
 
 With *agent* = *disk*, a node fences another by writing a poison pill to a shared disk, as with sbd. The disk is the device of *arbiter
 disk*, or the one in *option = {"device=/dev/disk/by-id/..."}*, initialized with *haven disk init*. No other option is used. On each node,
@@ -115,8 +111,8 @@ its *reset*, plus ten seconds. The pill cannot be used with *action* = off or *a
 
 ## arbiter fence
 
-The arbiter of a two-node cluster in which both nodes have a fence device. When the nodes lose contact, all groups stop. They start again
-when one node has powered the other off. This arbiter has no settings.
+The arbiter of two nodes that both have a fence device. When they lose contact, all groups stop until one has powered the other off. This
+arbiter has no settings.
 
 The leader has a head start. Its peer waits for the device's *delay* if the peer's name sorts first, and otherwise for twice the *delay*. A
 node that starts while the other is unreachable runs no groups until that node appears or you run *haven confirm-off*.
@@ -178,8 +174,8 @@ fence san {
 # STONITH PLUGINS
 
 With *agent* = *stonith:*_PLUGIN_, haven uses a STONITH plugin of the package cluster-glue, through the program _/usr/sbin/stonith_.
-*stonith -L* lists the plugins, and *stonith -t* _PLUGIN_ *-n* lists the parameters of one plugin. Prefer an agent of the package
-fence-agents if there is one for the device, because a plugin cannot confirm that a node is off.
+*stonith -L* lists the plugins, and *stonith -t* _PLUGIN_ *-n* lists the parameters of one plugin. Prefer an agent of fence-agents, because
+a plugin cannot confirm that a node is off.
 
 ```
 fence ipmi-beta {
@@ -209,9 +205,8 @@ fails twice within a few seconds, or takes 12 s or more to fail.
 
 *Action*
 	The query is the action *status*, with the settings of real fencing and the environment variable *HAVEN_READINESS_CHECK=1*. A device
-	with *confirm* = no is not queried, because its agent might switch the power off whatever the action is; only its program, user and
-	password file are checked. For a STONITH plugin or with *list-nodes* = yes, each check begins with the action *list*, even with
-	*confirm* = no.
+	with *confirm* = no is not queried; only its program, user and password file are checked. For a STONITH plugin or with
+	*list-nodes* = yes, each check begins with the action *list*, even with *confirm* = no.
 
 *Rate*
 	A node asks a device about each of its nodes every 22 s, one query at a time, or less often so that a device gets at most one query in

@@ -43,12 +43,11 @@ _/etc/fstab_, or give it the *noauto* option there.
 	(*reservation*), or the confirmation and a disk heartbeat (*lease*). See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
 
 *lease* = _PATH_
-	The partition to which the active node writes its disk heartbeat when *guard = lease* is set. The partition must be empty, at least one
-	megabyte in size, and visible to all nodes. Default: none.
+	The partition for the disk heartbeat of *guard = lease*. It must be empty, at least one megabyte in size, and visible to all nodes.
+	Default: none.
 
 *key* = _PATH_
-	The key file of a disk or volume that is encrypted with LUKS, in the format that *cryptsetup --key-file* accepts. The file must
-	be the same on all nodes and readable only by root. Default: none.
+	The LUKS key file, as for *cryptsetup --key-file*. The file must be the same on all nodes and readable only by root. Default: none.
 
 *key-command* = _COMMAND_
 	Instead of *key*, a command that prints the LUKS passphrase on one line, such as the client of a key server. Default: none.
@@ -58,8 +57,7 @@ _/etc/fstab_, or give it the *noauto* option there.
 	the kernel has not shut the file system down after an error, and that its disk responds. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
-	Timeout for one health check. haven treats the file system as failed after two consecutive checks that time out or give no clear
-	result. Range: 1s to 1h. Default: 20s.
+	Timeout for one health check. Two consecutive checks that time out or give no clear result are a failure. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
 	Time allowed for mounting, not counting a file system check. Range: 1s to 1h. Default: 5m.
@@ -113,7 +111,7 @@ clients.
 	The port on which the server listens. Range: 1 to 65535. Default: 2049.
 
 *state* = _PATH_
-	The directory in which the server stores its client recovery records. The directory must be on storage that fails over with the group.
+	The directory of the client recovery records, on storage that fails over with the group.
 	Default: .nfs-NAME on the group's first file system.
 
 *lease* = _TIME_
@@ -142,8 +140,8 @@ requires fence devices or a strong arbiter. *haven-groups*(5) says when such a g
 
 ## SCSI reservations
 
-With *guard = reservation*, the disk accepts writes only from the active node, by a SCSI-3 persistent reservation. A failover then need not
-wait for confirmation that the other node is off. Fibre Channel, SAS and iSCSI arrays can provide these reservations.
+With *guard = reservation*, the disk accepts writes only from the active node, by a SCSI-3 persistent reservation. A failover then needs no
+confirmation that the other node is off. Fibre Channel, SAS and iSCSI arrays can provide these reservations.
 
 - A two-node cluster needs a strong arbiter. With a weak one, haven behaves as with *guard = cluster*.
 - A reservation covers a whole disk, so the group needs a disk of its own. Several file systems of the group can be on its logical volumes;

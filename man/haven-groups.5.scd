@@ -12,8 +12,8 @@ This page describes the *group* section of *haven.conf*(5).
 
 ## group
 
-A *group* _NAME_ section contains up to 32 resources and 8 health checks. The resources run together on one node, start in the order listed,
-and stop in reverse order.
+A *group* _NAME_ section contains up to 32 resources and 8 health checks. The resources start in the order listed, and stop in reverse
+order.
 
 *nodes* = _LIST_
 	Nodes that are allowed to run the group, in order of preference. Required. With *require* or *prefer*, it can be omitted, and then means
@@ -44,8 +44,7 @@ and stop in reverse order.
 
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the
-	node has been healthy for _TIME_. The failback to a node that fails repeatedly is delayed further. A group that is still frozen there is
-	resumed if all of its services and processes are *resumable*.
+	node has been healthy for _TIME_. The failback to a node that fails repeatedly is delayed further.
 
 	A failback waits for the same conditions as *haven move*, and the first failure on the preferred node ends it. *haven check* says if a
 	failback would restart a service or disconnect database clients. Default: auto.
@@ -91,8 +90,7 @@ and stop in reverse order.
 	database or a disk, the group leaves an unresponsive node only when that node has been fenced, reset by its watchdog, or declared off
 	with *haven confirm-off*.
 
-	With an even number of nodes and *arbiter ping* or *arbiter none*, *data* requires *fence* devices for all nodes of the group, or
-	*accept-split = yes*. Default: address.
+	With a weak arbiter, *data* requires *fence* devices for all nodes of the group, or *accept-split = yes*. Default: address.
 
 *accept-split* = *yes*|*no*
 	With *yes*, *exclusive = data* is allowed even if a network partition could cause split brain. Default: no.
@@ -174,9 +172,8 @@ and stop in reverse order.
 	or STOP (havend is shutting down). The last call always has the current state, and a state can be repeated. In particular, the active
 	node repeats MASTER when another node returns or stops the group, so that the script can undo the other's changes after a split brain.
 
-	A node runs one call at a time for each group, for as long as the call needs. haven kills a call only if it has run for a minute and
-	the state has changed, because the next call must not wait for ever. The problems *notify-slow* and *notify-failed* report a call that
-	runs for more than a minute, fails or is killed. Default: none.
+	A node runs one call at a time for each group, for as long as the call needs. haven kills a call only if it has run for a minute and the
+	state has changed. A call that exceeds a minute raises *notify-slow*, and one that fails or is killed *notify-failed*. Default: none.
 
 *reads* = _NAME_
 	Another group, which contains a database (*haven-databases*(5)). This group runs on a node with a readable replica of that database, or

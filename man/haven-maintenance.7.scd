@@ -10,8 +10,8 @@ In maintenance mode, haven keeps monitoring but does not react to failures, so t
 you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. *haven status* shows it with the comment _TEXT_, and
 *haven health* lists a warning.
 
-The first use of maintenance for a group, node or resource, or of *haven detach*, requires that all nodes are online, and prevents a later
-downgrade to a release without the feature.
+The first use of maintenance for a group, node or resource, or of *haven detach*, requires that all nodes are online, and limits downgrades
+(_upgrading.md_).
 
 # THE WHOLE CLUSTER
 
@@ -52,11 +52,10 @@ ends. Ending it also ends the maintenance of a resource in the group.
 
 *haven maintenance node* _NODE_ *on* [_DURATION_] [_TEXT_] | *off*
 
-haven does not start, stop, move or recover the groups that run on the node, even if the node fails. No other group starts on the node.
-haven does not start or stop the node's database replicas, or its instances of groups with *everywhere = yes*. Other nodes keep managing
-their own groups, so do not start resources of those groups manually. The node still counts toward the quorum. It is not fenced
-automatically, except with *arbiter fence*, when the other node must fence it to regain quorum. To reboot a node, use *haven standby*
-instead, which moves the groups away.
+The groups on the node are left alone, even if the node fails, and no other group starts there. haven does not start or stop the node's
+database replicas, or its instances of groups with *everywhere = yes*. Other nodes keep managing their own groups, so do not start resources
+of those groups manually. The node still counts toward the quorum. It is not fenced automatically, except with *arbiter fence*, when the
+other node must fence it to regain quorum. To reboot a node, use *haven standby* instead, which moves the groups away.
 
 # ONE RESOURCE
 
@@ -74,8 +73,8 @@ the resource then stops and starts with it.
 
 *haven detach*
 
-Stops havend on this node and leaves the node's groups running. The node is then _detached_. When you start havend again, it adopts the
-resources without restarting them. To upgrade haven, prefer *haven restart*, which keeps failover available.
+Stops havend on this node and leaves its groups running. When you start havend again, it adopts the resources without restarting them. To
+upgrade haven, prefer *haven restart*, which keeps failover available.
 
 While a node is detached:
 
@@ -96,7 +95,7 @@ While a node is detached:
 - The cluster does not use *arbiter fence*.
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *mysql*, *drbd*, *mirror*, *gluster*,
-  *director*, *realserver*, or a promotable OCF agent.
+  *director*, *realserver*, *anycast*, or a promotable OCF agent.
 - No program on this node holds a lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
 - Fencing of this node, if configured, cuts its power. A storage or fabric device must be combined with a power device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.
@@ -121,13 +120,7 @@ leader; otherwise the node still counts as detached.
 
 # EXAMPLES
 
-Upgrade nginx without causing a failover:
-
-```
-haven maintenance resource web nginx on 30m "nginx upgrade"
-apt-get install nginx
-haven maintenance resource web nginx off
-```
+See "Working on a service" in _operations.md_.
 
 # SEE ALSO
 

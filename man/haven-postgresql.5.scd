@@ -6,9 +6,7 @@ haven-postgresql - how haven configures a PostgreSQL server and treats its data
 
 # DESCRIPTION
 
-This page describes the changes that haven makes to a PostgreSQL server, and what happens to the server's data in a failover or a
-resynchronization. *haven-databases*(5) describes the *postgresql* section of the configuration file, replication and failover. _DATA_ is
-the data directory, which the setting *data* names.
+This page supplements *haven-databases*(5), which describes the *postgresql* section. _DATA_ is the data directory.
 
 # CONFIGURATION
 
@@ -18,8 +16,7 @@ haven starts the server with the file _haven_postgresql.conf_ in the data direct
 overrides, and includes _haven_replication.conf_, which has the parameters that depend on the role. haven generates both files; do not edit
 them. Settings made with ALTER SYSTEM stay in effect; haven overrides such a setting on the server's command line.
 
-The data directory always contains _standby.signal_, so that a server that is started outside haven is read-only. A backup that is restored
-without haven starts with your own settings, once you have removed that file.
+The data directory always contains _standby.signal_, so that a server that is started outside haven is read-only.
 
 ## Parameters that haven overrides
 
@@ -75,11 +72,11 @@ without haven starts with your own settings, once you have removed that file.
 
 ## Incompatible settings
 
-*haven check* prints *incompatible:* for each of these conditions, without changing its exit status. Run it while PostgreSQL is running, and
-correct them before haven takes control of the server.
+*haven check* prints *incompatible:* for each of these conditions, without changing its exit status. Run it while PostgreSQL is still
+running.
 
 - PostgreSQL rejects a configuration file, or a preloaded library or TLS file is missing on this node.
-- The server gets a parameter from its command line. haven does not use the server's systemd unit, so the parameter would be lost.
+- The server gets a parameter from its command line, which haven does not use.
 - *data_directory* differs from haven's *data* setting, or a point-in-time recovery is unfinished.
 - *replication-tls* requires TLS, but *ssl* is off.
 - *recovery_min_apply_delay* is set. Use haven's *delay* setting instead.
@@ -201,13 +198,12 @@ your own physical slots, so that a consumer such as *pg_receivewal* can continue
 *max_replication_slots*. haven advances a copy about every 10 s, and drops it with the original. In maintenance mode, it creates and drops
 none. haven leaves a slot on a replica unchanged if you created it there, or if a client is connected to it.
 
-*haven health* reports *data-slot-missing* and *data-slot-stale*; see _problems.md_. To clear the latter, restart the consumer, or run
-*pg_drop_replication_slot()* on the node that the problem names.
+To clear the problem *data-slot-stale*, restart the consumer, or run *pg_drop_replication_slot()* on the node that the problem names.
 
 ## Logical replication slots
 
-A logical slot survives a change of the primary only if it is a failover slot, that is, if it has the *failover* option of PostgreSQL 17 and
-later. All nodes need *sync_replication_slots* and *hot_standby_feedback*. The following rules apply to failover slots:
+A logical slot survives a change of the primary only if it has the *failover* option of PostgreSQL 17 and later. All nodes need
+*sync_replication_slots* and *hot_standby_feedback*. These rules apply to such failover slots:
 
 - A consumer receives a transaction only after all synchronous replicas have it, so a failover never discards a transaction that a consumer
   has received. In strict mode without a synchronous replica, consumers wait as commits do.

@@ -9,8 +9,7 @@ haven-protocol-checks - haven health checks for FTP, mail, LDAP, database, SIP a
 These checks test a server with its application protocol. *haven-checks*(7) describes the states, the failure reasons, the types _HOST_ and
 _REGEX_, and the settings that all checks accept.
 
-The following settings have the same meaning in every check type that accepts them. The checker user (see *File access* in
-*haven-checks*(7)) must be able to read all files that a check names.
+The following settings have the same meaning in every check type that accepts them.
 
 - *address* and *port* identify the server.
 - *password* is stored in the configuration as plain text, so use an account without privileges.
@@ -25,8 +24,8 @@ The following settings have the same meaning in every check type that accepts th
 
 ## check ftp
 
-Logs in to an FTP server. The check opens a data connection, in passive mode, only to download *path*. If you cannot log in to the server,
-check only its greeting: use *check tcp* with port = 21 and expect = "^220".
+Logs in to an FTP server. The check opens a data connection, in passive mode, only to download *path*. To check only the greeting, use
+*check tcp* with port = 21 and expect = "^220".
 
 *address* = _HOST_
 	Required.
@@ -56,8 +55,8 @@ check only its greeting: use *check tcp* with port = 21 and expect = "^220".
 	Default: the system's certificates.
 
 *path* = _PATH_
-	File to download, relative to the login directory or, with a leading _/_, to the server's root. If the file does not exist or is
-	unreadable, the check fails with the reason _missing_. Default: none.
+	File to download, relative to the login directory or, with a leading _/_, to the server's root. A missing or unreadable file has the
+	reason _missing_. Default: none.
 
 *expect* = _REGEX_
 	Expression that the first 64 KiB of the file must match. Default: any content is accepted.
@@ -65,8 +64,8 @@ check only its greeting: use *check tcp* with port = 21 and expect = "^220".
 ## check smtp
 
 Checks that a mail server sends its greeting and responds to EHLO and NOOP. No mail is sent. If *user* is set, the check logs in with the
-strongest authentication mechanism that the server offers. If the server rejects that login, the check tries again with the PLAIN mechanism,
-or with LOGIN if the server does not offer PLAIN.
+strongest authentication mechanism that the server offers. If that login is rejected, the check tries PLAIN or, if that is not offered,
+LOGIN.
 
 *address* = _HOST_
 	Required.
@@ -128,9 +127,8 @@ Checks that an IMAP server sends its greeting and responds to NOOP.
 
 ## check pop3
 
-Checks that a POP3 server sends its greeting and responds to CAPA. An error response to CAPA is acceptable, because not all servers support
-that command. If the server offers only APOP and plain-text login, the check uses APOP. If the server rejects the APOP login, the check
-fails with the reason _denied_.
+Checks that a POP3 server sends its greeting and responds to CAPA. An error response is acceptable, because CAPA is optional. If the server
+offers only APOP and plain-text login, the check tries only APOP.
 
 *address* = _HOST_
 	Required.
@@ -161,7 +159,7 @@ fails with the reason _denied_.
 
 ## check ldap
 
-Queries an LDAP server for the entry that the *base* setting names. The check fails if the entry does not exist.
+Checks that an LDAP server has the entry *base*.
 
 *address* = _HOST_
 	Required.
@@ -193,8 +191,8 @@ Queries an LDAP server for the entry that the *base* setting names. The check fa
 
 ## check redis
 
-Checks that a Redis server responds to PING with PONG. The check fails if the server is still loading its data, or if the server requires a
-password and the check has no *password* setting.
+Checks that a Redis server responds to PING with PONG. The check fails while the server loads its data, or if a required *password* is
+missing.
 
 *address* = _HOST_
 	Required.
@@ -228,9 +226,8 @@ password and the check has no *password* setting.
 
 ## check postgresql
 
-Logs in to a PostgreSQL server and runs a query. Each probe runs in a separate process that uses libpq. This check type does not accept the
-*source* setting, because libpq cannot choose a source address. If the server is still starting or has no free connection slot, the check
-fails with the reason *mismatch* and shows the server's error message.
+Logs in to a PostgreSQL server and runs a query. The check uses libpq, which cannot choose a *source* address. If the server is still
+starting or has no free connection slot, the check fails with the reason *mismatch* and shows the server's error message.
 
 *address* = _HOST_
 	Required.
@@ -257,8 +254,8 @@ fails with the reason *mismatch* and shows the server's error message.
 	Requires *tls = starttls*. Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates. With *verify = yes*, you must set *ca*, because libpq does not use the system's certificates
-	automatically. On Debian, the system's certificates are in /etc/ssl/certs/ca-certificates.crt. Default: none.
+	Needed with *verify = yes*, because libpq does not use the system's certificates. On Debian, those are in
+	/etc/ssl/certs/ca-certificates.crt. Default: none.
 
 *query* = _SQL_
 	Query to run. Default: SELECT 1.
@@ -268,8 +265,7 @@ fails with the reason *mismatch* and shows the server's error message.
 
 ## check mysql
 
-Logs in to a MariaDB or MySQL server and runs a query. Each probe runs in a separate process that uses libmariadb. If the server has no free
-connection slot, the check fails with the reason *mismatch* and shows the server's error message.
+Logs in to a MariaDB or MySQL server and runs a query. A lack of connection slots is reported as in *check postgresql*.
 
 *address* = _HOST_
 	Required.
@@ -322,15 +318,15 @@ and 2 s, and then every 4 s. The check ignores responses that do not belong to i
 	Request URI, such as sip:monitor@example.org. Default: the server itself, sip:ADDRESS:PORT.
 
 *status* = _LIST_
-	Accepted status codes, each a code such as 200 or a range such as 200-399. A working server might respond with 404 if it does not know
-	the user, or with 401 if it requires a login. At most 8. Default: 200-299.
+	Accepted status codes, as in *check http*. A working server might respond with 404 if it does not know the user, or with 401 if it
+	requires a login. At most 8. Default: 200-299.
 
 ## check radius
 
-Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every
-4 s. This node's address must be configured as a client on the RADIUS server. The request is signed (Message-Authenticator), and the
-response must be signed too. Responses with a wrong signature fail the probe with the reason *bad-answer*. If the *secret* setting is wrong,
-most servers do not respond at all, and the probe fails with the reason *silent*.
+Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted as in *check sip*. The server must know
+this node as a client. The request is signed (Message-Authenticator), and the response must be signed too. Responses with a wrong signature
+fail the probe with the reason *bad-answer*. If the *secret* setting is wrong, most servers do not respond at all, and the probe fails with
+the reason *silent*.
 
 *address* = _HOST_
 	Required.

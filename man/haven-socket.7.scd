@@ -124,8 +124,7 @@ members *id*, *operation*, *state* ("running", "done" or "failed") and *error*.
 # RESPONSES
 
 A response has *ok*: true, or *ok*: false with a message in *error* and an identifier in *code*. It ends with *version*, the release of
-havend. Messages can change between releases, but the codes of errors, events and states do not; _events-and-metrics.md_ lists them. A
-client must tolerate a missing or unknown code.
+havend. _events-and-metrics.md_ lists the codes. A client must tolerate a missing or unknown code.
 
 The response to *status* also has the protocol version in *api*, currently 1. Within a protocol version, members may be added, but they are
 never renamed and their meaning never changes. Clients should ignore members that they do not know.
@@ -162,9 +161,8 @@ never renamed and their meaning never changes. Clients should ignore members tha
 ```
 
 *maintenance* of a node or group
-	Present only for the maintenance of a single node, group or resource. For a node, the value is true. For a group, the value says what is
-	in maintenance: "group" (this group, or a group that the setting *with* ties to it), "node" (the group's node) or "resource" (one of the
-	group's resources).
+	Absent unless a single node, group or resource is in maintenance. For a node, the value is true. For a group, it says which is in
+	maintenance: "group" (also one that *with* links to it), "node" or "resource".
 
 *health*
 	*ok*, *warning*, *critical* or *unknown*. Old releases of havend send neither *health* nor *problems*.
@@ -230,8 +228,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
 	*freeze_text* gives the reason. *freeze_configured* is true if the group's own settings and resource types allow freezing.
 
 *restart_least_us*, *restart_cause*
-	With automatic tuning, the lower limit of the failure timeout that follows from the restart time of a group that cannot be frozen, and a
-	description of the cause. The values are 0 and empty if there is no such limit.
+	The lower limit of the failure timeout that a slowly restarting group imposes (_timeouts.md_) and its cause, or 0 and empty.
 
 *power*
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.
@@ -273,8 +270,7 @@ The optional member *grace* is the number of milliseconds that the program needs
 one hour, and the default is 10000. havend responds with { lock, state }, where *state* is one of the following:
 
 *waiting*
-	The lock has not been granted yet. The member *node* names the node on which another program holds the lock, or is "" if the lock is
-	free.
+	The lock has not been granted yet. *node* is the holder's node, or "" if the lock is free.
 
 *held*
 	The program holds the lock. The member *token* is the fencing token: a number, encoded as a JSON string, that increases with each grant.
@@ -287,7 +283,7 @@ On an error, havend sends { ok: false, error, code } and closes the connection. 
 
 A process that must not outlive a lock can send { *confine*: "@_NAME_" } on a separate connection. havend moves it into the cgroup of that
 lock, whose processes it kills before the lock passes on. Root can name a group instead. The response is { ok, confine }, with *error* after
-a failure. The commands *haven lock* and *haven run* send a *confine* request if they cannot create a cgroup themselves.
+a failure. *haven lock* and *haven run* send this request if they cannot create a cgroup themselves.
 
 A lock expires unless havend keeps renewing it. The expiry time is published only in shared memory, from which *haven_lock()* of libhaven
 reads it. If havend hangs, a program that uses only the socket might continue after its lock has expired, so it should send *token* with

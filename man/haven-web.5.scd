@@ -18,9 +18,8 @@ web {
 If *haven.conf*(5) contains a *web* section, the unprivileged process *haven-web* answers HTTP requests on every node. The dashboard is at
 _http://NODE:6942/_, and loads nothing from other sites. _dashboard.md_ is the guide.
 
-The dashboard is read-only unless the *users* setting names a file of user accounts. A user who has logged in over TLS can give the commands
-*move*, *stop*, *start*, *clear*, *standby*, *online*, *maintenance*, *ack*, *enable*, *drain* and *undrain* of *haven*(8). Each command is
-recorded in *haven events* with the user's name.
+One of the *users* who has logged in over TLS can give the commands *move*, *stop*, *start*, *clear*, *standby*, *online*, *maintenance*,
+*ack*, *enable*, *drain* and *undrain* of *haven*(8). Each command is recorded in *haven events* with the user's name.
 
 # SECTIONS
 
@@ -57,7 +56,7 @@ The *web* { } section has no name and may appear once.
 	File with the certificate's private key, which only root needs to read. Default: the *certificate* file.
 
 *tls-port* = _NUMBER_
-	TCP port for HTTPS. Plain HTTP remains available on the port in the *port* setting. Range: 1 to 65535. Default: 6943.
+	TCP port for HTTPS. Plain HTTP remains available on *port*. Range: 1 to 65535. Default: 6943.
 
 *users* = _PATH_
 	File of accounts and API tokens, with one _NAME:HASH_ line each, from *haven password*, *haven token* or *htpasswd -B*. A line that ends
@@ -99,8 +98,7 @@ replica.
 
 ## Dashboard, metrics and status
 
-These paths are available only to the local machine, to the addresses in the *trusted* setting, to users who have logged in over TLS, and
-to clients with an API token.
+These paths require a local or *trusted* client, a login over TLS, or an API token.
 
 */*
 	The dashboard. With *users*, any client can load this page over TLS in order to log in.

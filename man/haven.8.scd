@@ -16,8 +16,7 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 # OPTIONS
 
 *-s*, *--socket* _SOCKET_
-	Path of the control socket of havend. The socket accepts up to 32 clients at a time. Default: the environment variable *HAVEN_SOCKET* if
-	it is set, otherwise _/run/haven/haven.sock_.
+	Path of the control socket of havend. Default: *HAVEN_SOCKET*, or else _/run/haven/haven.sock_.
 
 *-h*, *--help*
 	Lists the commands. *haven* _COMMAND_ *--help* describes one command and gives examples.
@@ -28,13 +27,13 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 # STATUS AND HEALTH CHECKS
 
 *status* [*--json*] [*--links*] [*-v*|*--verbose*]
-	Prints the problems, the groups, the nodes and the quorum. Problems do not affect the exit status. A "strong" quorum rules out split
-	brain, and a "weak" one does not. *--verbose* adds the leader, the timing, the lease filter, and the details of each node, address and
-	check even if nothing is wrong with them. *--links* shows the state of each heartbeat link in both directions.
+	Prints the problems, the groups, the nodes and the quorum. Problems do not affect the exit status. *--verbose* adds the leader, the
+	timing, the lease filter, and the details of each node, address and check even if nothing is wrong with them. *--links* shows the state
+	of each heartbeat link in both directions.
 
 *health* [*--json*] [*--timeout* _DURATION_]
 	Prints a summary line and the problems of the whole cluster, as _problems.md_ describes. The command can be used as a Nagios plugin. Its
-	exit status is *0* (OK), *1* (WARNING, which includes lost redundancy), *2* (CRITICAL: a service is down) or *3* (UNKNOWN).
+	exit status is *0* (OK), *1* (WARNING), *2* (CRITICAL) or *3* (UNKNOWN).
 
 	The command waits up to _DURATION_ (default: 8s) to see whether a new problem lasts.
 
@@ -68,13 +67,11 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 	listed on standard error.
 
 *explain* _GROUP_
-	Explains why the group runs where it does, or why it is not running. The output has each node's eligibility and capacity, and the
-	placement constraints.
+	Explains the group's placement, with each node's eligibility and capacity, and the constraints.
 
 *checks* [*--json*]
 	Lists the checks of every group and of this node, and the watched services on each host, with their states and ages. It also shows each
-	*ack*, *silence* or *disable* with its comment. *unknown* means that a check has no result yet. If another node runs a *watch*, the age
-	and message appear only for a failure.
+	*ack*, *silence* or *disable* with its comment. If another node runs a *watch*, the age and message appear only for a failure.
 
 	With *--json*, the array *others* lists the checks of the other nodes and their groups. Each element has the members *node*, *group*
 	(null for a check of the node), *name*, *state*, *age_us* and *text* (only for a failure). The state is *unknown* if the node is offline
@@ -153,9 +150,9 @@ at most 63 bytes.
 # SWITCHOVER, FENCING AND MAINTENANCE
 
 *move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*] [*--force*]
-	Performs a switchover: moves the group, and the groups that must run with it, to _NODE_. Without _NODE_, the target is the node that the
-	group would fail over to. The target must have enough free capacity. The group stays there until the next failure or *haven clear*; the
-	move creates no permanent constraint.
+	Moves the group, and the groups that must run with it, to _NODE_. Without _NODE_, the target is the node that the group would fail over
+	to. The target must have enough free capacity. The group stays there until the next failure or *haven clear*; the move creates no
+	permanent constraint.
 
 	The commands *move*, *drill* and *standby* are refused if they would stop a running group, unless you give *--force*. That is the case
 	if the target has a problem that would make the start fail, or if the checks that run there have not passed within 5 s.
@@ -225,14 +222,13 @@ at most 63 bytes.
 
 *drain* _SERVER_
 	Stops the directors of all nodes from sending new connections to a real server, which is an address with or without a port. Existing
-	connections continue, and *haven lvs* shows how many remain. The server stays drained until *haven undrain*.
+	connections continue, and *haven lvs* shows how many remain.
 
 *undrain* _SERVER_
-	Cancels *haven drain*, so that the real server receives new connections again.
+	Cancels *haven drain*.
 
 *maintenance* *on* [_DURATION_] [_TEXT_] | *off*
-	Turns maintenance mode on or off, with a _DURATION_ only for that long. In this mode, the cluster does not start, stop or move anything,
-	even after a failure. The status shows _TEXT_ and the user.
+	Turns maintenance mode on or off for the whole cluster.
 
 *maintenance* *group* _GROUP_|*node* _NODE_|*resource* _GROUP_ _RESOURCE_ *on* [_DURATION_] [_TEXT_] | *off*
 	The same for one group, node or resource. See *haven-maintenance*(7).
@@ -272,7 +268,7 @@ at most 63 bytes.
 	Keeps the configuration of a *reload* or *apply* with *--confirm*.
 
 *restart*
-	Replaces the running havend with the installed one. Resources keep running and no group moves. See *UPGRADING* in *havend*(8).
+	Replaces the running havend with the installed one. Resources keep running and no group moves. See _upgrading.md_.
 
 	The command first tests whether the new havend could take over, and otherwise changes nothing. It refuses, for example, if:
 
@@ -284,9 +280,8 @@ at most 63 bytes.
 	Stops havend on this node and leaves its groups running, without monitoring or failover. See *haven-maintenance*(7).
 
 *restart* _GROUP_ _RESOURCE_
-	Restarts one resource, and waits until the group is running again. Run the command on the node where the group is running. _RESOURCE_
-	is the name of a *service*, *process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. For a
-	database server, see *haven-database*(8).
+	Restarts one resource, and waits until the group is running again. Run the command on the active node. _RESOURCE_ is as in
+	*haven-maintenance*(7). For a database server, see *haven-database*(8).
 
 	haven also restarts the resources after _RESOURCE_, the groups on this node that name _GROUP_ in *after*, and all groups that name it in
 	*restart-with*. Virtual IPs stay up. The restart does not count toward the group's *restart* limit. A failure to stop or start is
@@ -294,9 +289,9 @@ at most 63 bytes.
 
 ## Nodes, addresses and keys
 
-_operations.md_ describes how to add and remove nodes, change their addresses, and rotate the key. A new list of nodes takes effect for the
-quorum when all nodes in it are online and have the same configuration; *haven events* shows this. A reload can change the heartbeat links
-of a node only if at least one working link stays unchanged.
+_operations.md_ has the procedures. A new list of nodes takes effect for the quorum when all nodes in it are online and have the same
+configuration; *haven events* shows this. A reload can change the heartbeat links of a node only if at least one working link stays
+unchanged.
 
 # VALIDATING AND IMPORTING A CONFIGURATION
 
@@ -332,13 +327,12 @@ of a node only if at least one working link stays unchanged.
 	Converts the keepalived configuration of each node, whose host name is _NODE_, and writes a _haven.conf_ to standard output or to the
 	new file _NEW_. A file can have at most 2048 VRRP instances. See _from-keepalived.md_.
 
-	A report on standard error lists, by file and line, what behaves differently, what was omitted, and what you must add; _migrating.md_
-	explains its sections. Differences that concern every cluster are in the migration guides instead. The exit status is 1 if a file could
-	not be read, or if the result, which is written nevertheless, is incomplete or less safe.
+	Every import has the same output, and prints a report on standard error; see _migrating.md_. The exit status is 1 if a file could not be
+	read, or if the result, which is written nevertheless, is incomplete or less safe.
 
 *import* *heartbeat* [_DIR_] [*-o*|*--output* _NEW_]
-	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) from Linux-HA Heartbeat. The output and the exit status are as for
-	*import keepalived*. Run the command on a Heartbeat node, because the files lack that node's addresses.
+	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) from Linux-HA Heartbeat. Run the command on a Heartbeat node, because
+	the files lack that node's addresses.
 
 *import* *mon* _FILE_ [*-o*|*--output* _NEW_]
 	Converts the hosts, services, periods and alerts in _mon.cf_ to *watch* and *alert* sections. If the file defines macros, haven first
@@ -348,11 +342,11 @@ of a node only if at least one working link stays unchanged.
 	Converts the virtual services of ldirectord to the syntax of *haven-director*(5).
 
 *import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [_ha.cf_] [*-o*|*--output* _NEW_]
-	Converts Pacemaker resources, groups, clones, constraints and fence devices, with at most 2048 top-level resources. _FILE_ is a
-	_cib.xml_, the output of *crm configure show*, or a script of *crm configure* commands. _corosync.conf_, DRBD's files and _sbd_ default
-	to those of this machine.
+	Converts Pacemaker resources, groups, clones, constraints and fence devices, with at most 2048 top-level resources. _FILE_ is the CIB,
+	as XML or in the syntax of *crm configure*. _corosync.conf_, DRBD's files and _sbd_ default to those of this machine.
 
-	Passwords of fence agents are written only with *-o*, to a file with mode 600. See _from-pacemaker.md_.
+	A fence agent's password is not copied, and its other secrets are written only with *-o*, to a file with mode 600. See
+	_from-pacemaker.md_.
 
 # SETTING UP NODES
 
@@ -384,9 +378,8 @@ of a node only if at least one working link stays unchanged.
 	Generates a token for the HTTP API, shows it once on standard error, and prints its line for the same file.
 
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*|*--if-missing*]
-	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_), before the first start of havend. A node without this record
-	of its votes cannot vote until the other nodes have a quorum without it and readmit it. With *--if-missing*, existing state is not an
-	error.
+	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_), before the first start of havend. A node without it has no
+	vote until the other nodes readmit it. With *--if-missing*, existing state is not an error.
 
 	*--force* overwrites the state, unless havend is using it. A database's files stay, but are treated as at the *First start* in
 	*haven-databases*(5).
@@ -420,8 +413,8 @@ of a node only if at least one working link stays unchanged.
 # QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
-	Formats a shared block device, or a file on a shared file system, for *arbiter disk* (*haven-arbiters*(5)). Run the command once, while
-	havend is stopped on all nodes.
+	Formats a shared block device, or a file on a shared file system, for *arbiter disk* (*haven-arbiters*(5)). havend must be stopped on
+	all nodes.
 
 	haven uses 64 KiB of the device, plus one slot of 576 KiB per node. *--nodes* reserves slots for up to 16 nodes, so that you can add
 	nodes without stopping the cluster. The slot of a removed node is not reused.
@@ -434,8 +427,7 @@ of a node only if at least one working link stays unchanged.
 
 *disk* *measure* _DEVICE_ [*-c*|*--config* _FILE_] [*--json*]
 	Measures the device's latency on a spare block, for 200 rounds or ten seconds, while the cluster can keep running. If the device is too
-	slow for the configured timing, the command suggests other values and fails. To measure the worst case of multipath storage, disconnect
-	one path during the test.
+	slow for the configured timing, the command suggests other values and fails.
 
 *disk* *clear* _DEVICE_ _NUMBER_ [*-c*|*--config* _FILE_]
 	Removes the poison pills for the node with the _NUMBER_ that *haven disk show* lists; see *haven-fencing*(5). This is needed only if the
@@ -449,12 +441,11 @@ of a node only if at least one working link stays unchanged.
 
 # DURATIONS
 
-A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or *d*. Examples: 500ms, 90s, 1.5h.
+A duration is written as in *haven.conf*(5), such as 500ms, 90s or 1.5h.
 
 # JSON
 
-Every command accepts *--json*. *haven-socket*(7) describes the status and event objects, and *haven-scripts*(7) the other output. Later
-releases might add members, but never rename them.
+Every command accepts *--json*. *haven-socket*(7) describes the status and event objects, and *haven-scripts*(7) the other output.
 
 # EXIT STATUS
 
@@ -470,7 +461,7 @@ releases might add members, but never rename them.
 *3*
 	havend is not listening on the socket.
 
-*haven health* uses different exit statuses, which are described above. *haven-run*(8) describes those of *haven run* and *haven lock*.
+*health*, *active*, *run* and *lock* have their own exit statuses.
 
 # ENVIRONMENT
 

@@ -50,8 +50,8 @@ written without a unit.
 *Names.* A name consists of up to 31 letters, digits, '.', '\_' and '-', and begins with a letter or digit.
 
 *Commands.* A command is an absolute path followed by space-separated arguments. Single quotes, double quotes and backslashes work as in a
-shell, but no shell runs the command: variables, pipes and redirections are rejected. To use these shell features, call a shell explicitly:
-"/bin/sh -c 'date > /run/started'".
+shell, but no shell runs the command: variables, pipes and redirections are rejected. For those, call a shell: "/bin/sh -c 'date >
+/run/started'".
 
 *include("*_FILE_*")*, outside all sections, inserts that file. A relative path starts from the directory of the including file. A pattern,
 as in *include("conf.d/\*.conf")*, includes the matching files sorted by name; there may be none, but the directory must exist. No file can
@@ -84,8 +84,7 @@ The *cluster* _NAME_ section appears exactly once. The cluster name, *port*, *mu
 havend is stopped on all nodes.
 
 *key* = _PATH_
-	File with the cluster key, from *haven keygen*. It is read at the start and at each reload. During a rotation, it has a second key on a
-	second line; the node sends with the first and accepts both. Default: /etc/haven/key.
+	File with the cluster key, from *haven keygen*. It is read at the start and at each reload. Default: /etc/haven/key.
 
 *profile* = *default*|*fast*|*wan*|*auto*
 	Selects the heartbeat interval and the failure timeout: 100ms and 500ms with *default*, 20ms and 100ms with *fast*, and 500ms and 5s
@@ -121,8 +120,7 @@ havend is stopped on all nodes.
 	arbiter, the time before it fences a node that it has not heard from. Range: 0s to 1h. Default: 10s.
 
 *port* = _NUMBER_
-	UDP port for heartbeats. *haven apply* uses the TCP port whose number is one higher, or TCP port 65534 if *port* is 65535.
-	Range: 1 to 65535. Default: 694.
+	UDP port for heartbeats. *haven apply* uses the next higher TCP port, or 65534 if *port* is 65535. Range: 1 to 65535. Default: 694.
 
 *multicast-group* = _LIST_
 	Address for multicast heartbeats: one IPv4 address, one IPv6 address, or one of each. Several clusters may share a multicast group.
@@ -173,8 +171,8 @@ havend is stopped on all nodes.
 Each machine has one *node* _NAME_ section; a cluster has at most 16 nodes. _NAME_ is the host name, with or without its domain, or the name
 given with *havend -n*.
 
-A node may contain *check* sections (see *haven-checks*(7)). While one of them is down, the node's groups move to a healthier node, and the
-node runs a group only if no other can. If the same check fails on all nodes, no group moves.
+A node may contain *check* sections (see *haven-checks*(7)). While one of them is down, the node's groups move away, and the node runs a
+group only if no other can. If the same check fails on all nodes, no group moves.
 
 *address*, *multicast*, *broadcast* and *serial* define a node's 1 to 8 heartbeat links. Two links that share no cable and no switch are
 recommended.
@@ -182,23 +180,20 @@ recommended.
 *address* = _LIST_
 	The node's own IP addresses, one per heartbeat link, in the same order on all nodes. Database replication and *haven invite* use the
 	first. The others can be link-local addresses that exist on exactly one interface, as on a direct cable; such a link carries only
-	heartbeats. An address can be in a VRF, but PostgreSQL, MariaDB, DRBD and GlusterFS require the default VRF. At most 8 addresses.
-	Default: none.
+	heartbeats. An address can be in a VRF, with the limits in _networks.md_. At most 8 addresses. Default: none.
 
 *local-address* = _LIST_
 	The node's real addresses behind 1:1 NAT, one for each public entry of *address*. For a link without NAT, repeat the entry of *address*.
-	The NAT must translate both directions and keep port numbers. A *gluster* resource cannot be used behind NAT.
-	Default: the same as *address*.
+	_networks.md_ lists the requirements. Default: the same as *address*.
 
 *interfaces* = _LIST_
-	The node's own names for network interfaces, as "_NAME_=_OWN-NAME_" pairs. With *interfaces = {"eth0=ens18"}*, this node uses ens18
-	wherever the configuration names eth0. The pairs apply to the *device* setting of *address* and *realserver*, to the *sync-interface* of
-	a *director*, and to *check interface* in a group or a node. A reload that changes the interface of a running resource restarts that
-	resource. At most 64 pairs. Default: none.
+	The node's own names for network interfaces, as "_NAME_=_OWN-NAME_" pairs. An example is *{"eth0=ens18"}*. The pairs apply to the
+	*device* setting of *address* and *realserver*, to the *sync-interface* of a *director*, and to *check interface* in a group or a node.
+	A reload that changes the interface of a running resource restarts that resource. At most 64 pairs. Default: none.
 
 *multicast* = _LIST_
-	The node's own IP addresses, one for each multicast link. They can also appear in *address*. Multicast does not reduce traffic, because
-	a heartbeat has a part for each receiver. At most 8 addresses. Default: none.
+	The node's own IP addresses, one for each multicast link. They can also appear in *address*. Multicast does not reduce traffic. At most
+	8 addresses. Default: none.
 
 *broadcast* = _LIST_
 	Like *multicast*, but uses IPv4 broadcast. Write each address with the prefix length of its network, such as 192.168.7.1/24. At most 8
@@ -214,8 +209,8 @@ recommended.
 	The limit for the sum of the *load* of the groups on this node (*haven-groups*(5)), or 0 for none. Range: 0 to 1000000. Default: 0.
 
 *attributes* = _LIST_
-	Properties of the node as _NAME_=_VALUE_, for example *attributes = {"site=east", "memory=32"}*. Groups select nodes by these attributes
-	with their *require* and *prefer* settings. At most 32 attributes. Default: none.
+	Properties of the node as _NAME_=_VALUE_, for example *attributes = {"site=east", "memory=32"}*. See *require* and *prefer* in
+	*haven-groups*(5). At most 32 attributes. Default: none.
 
 *initial-state* = *online*|*standby*
 	State of the node when it is added to the cluster. With *standby*, the node votes but runs no groups until you run *haven online*
@@ -264,8 +259,8 @@ An *address* _ADDRESS_*/*_PREFIX_ section in a group defines a virtual IP, which
 Outgoing connections do not use it as their source if the node has its own address on that network; an IPv6 address is marked as deprecated
 for that purpose.
 
-A switchover first terminates the TCP connections to the virtual IP, if the kernel has CONFIG_INET_DIAG_DESTROY, so that clients need not
-wait for a timeout.
+Without *keep-connections*, a switchover first terminates the TCP connections to the virtual IP, if the kernel has CONFIG_INET_DIAG_DESTROY,
+so that clients need not wait for a timeout.
 
 The gateway of a virtual IP is the router of a default route in *route*, or else the node's default router on that interface. After a move,
 haven repeats its gratuitous ARP or neighbor advertisement until the gateway and all *verify* hosts have replied, or any host if there are
@@ -279,10 +274,9 @@ The virtual IP of an IPv6 router can be link-local, such as fe80::1/64. It then 
 address.
 
 *device* = _INTERFACE_
-	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). If the
-	name differs between the nodes, use the *interfaces* setting of the nodes. Default: the interface that has an address in the same
-	network. If no interface is in that network and the prefix length is /32 (/128 for IPv6), the default is the interface of the default
-	route.
+	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). If the name
+	differs between the nodes, use the *interfaces* setting of the nodes. Default: the interface that has an address in the same network. If
+	there is none, a /32 or /128 address uses the interface of the default route.
 
 *mac* = _MAC-ADDRESS_
 	A virtual MAC address, such as 02:00:00:00:01:01, that moves with the virtual IP, so that other hosts need not update their caches.
@@ -345,8 +339,8 @@ address.
 	restarts the address. Default: *none*.
 
 *provider-credentials* = _PATH_
-	File with the credentials for the API, in the format that *haven-cloud*(7) describes. The file must have the mode 0600. Hetzner Cloud
-	and OpenStack require this setting. Default: none; in AWS, the IAM role of the instance.
+	File with the credentials for the API; see *haven-cloud*(7). Hetzner Cloud and OpenStack require this setting.
+	Default: none; in AWS, the IAM role of the instance.
 
 *provider-url* = _URL_
 	URL of the API. OpenStack requires this setting, which must name the identity service (OS_AUTH_URL).
@@ -370,19 +364,16 @@ address.
 	The program that reads and changes the assignment, and its leading arguments. *provider = script* requires this setting. Default: none.
 
 *provider-interval* = _TIME_
-	Interval at which the active node verifies that the provider still routes the virtual IP to it. Every node tests its access to the API
-	at twice this interval. haven uses a longer interval if the provider's rate limit requires it. Range: 1s to 1h. Default: 15s.
+	Interval at which the active node verifies that the provider still routes the virtual IP to it. Range: 1s to 1h. Default: 15s.
 
 *provider-timeout* = _TIME_
-	Time that the provider may take to assign the virtual IP. Afterwards, the group moves if another node is healthy, and otherwise keeps
-	trying. Range: 5s to 1h. Default: 2m.
+	Time that the provider may take to assign the virtual IP. See *Errors* in *haven-cloud*(7). Range: 5s to 1h. Default: 2m.
 
 *bgp* = *no*|*bird*|*frr*
 	Routing daemon that announces the virtual IP by BGP. The address must be a /32 or /128, and is added to the loopback interface, so
 	*device*, *verify*, *broadcast*, *announce-interval*, *route* and *table* do not apply. Default: no.
 
-	haven marks the address with a metric that is lower after each move, which the daemon must export as the MED. _bgp.md_ has the
-	configurations that recognize the mark, which for BIRD is a route in the main table.
+	_bgp.md_ shows how to configure the daemon. For BIRD, haven adds a route to the main table.
 
 	A node is eligible for the group only while its daemon has an established session for the address family. If the daemon cannot be
 	queried, or does not export the route within 5 seconds, the node runs the group only if no other node can.
@@ -407,11 +398,11 @@ address.
 An *anycast* _ADDRESS_ section, in a group with *everywhere = yes*, defines an address that all nodes serve at once on their loopback
 interface. A node announces it by BGP, with the MED 100, while all health checks of the group pass there.
 
-If haven hangs or is killed, the address expires within 10 seconds and is withdrawn. For that reason, *haven detach* is refused on the nodes
-of the group. A node without a BGP session keeps running the group, and reports a problem.
+If haven hangs or is killed, the address expires within 10 seconds. A node without a BGP session keeps running the group, and reports a
+problem.
 
 *bgp* = *bird*|*frr*
-	Routing daemon that announces the address. Configure the daemon as described for the *bgp* setting of an *address*. Required.
+	As in an *address* section. Required.
 
 *bgp-socket* = _PATH_
 	As in an *address* section. Default: _/run/bird/bird.ctl_ for BIRD, and _/run/frr/bgpd.vty_ for FRR.
@@ -505,12 +496,11 @@ A *process* _NAME_ section in a group manages a program that stays in the foregr
 A *script* _NAME_ section in a group names a program that haven calls to start a service, to stop it, and to query its status.
 
 *command* = _COMMAND_
-	Path of the script. With *style = heartbeat*, the path can be followed by arguments, to which haven appends the action (start, stop or
-	status). Required.
+	Path of the script and, with *style = heartbeat*, its arguments. Required.
 
 *style* = *lsb*|*heartbeat*
-	An *lsb* script is called with the action as its only argument, and its exit status follows the Linux Standard Base. A *heartbeat*
-	script, like those in _/etc/ha.d/resource.d_, is called with its arguments followed by the action. Default: lsb.
+	An *lsb* script is called with the action (start, stop or status) as its only argument, and its exit status follows the Linux Standard
+	Base. A *heartbeat* script, like those in _/etc/ha.d/resource.d_, is called with its arguments followed by the action. Default: lsb.
 
 *status-interval* = _TIME_
 	Interval between status queries; 0s disables them. Range: 0s to 24h. Default: 10s.
@@ -542,7 +532,6 @@ A configuration that exceeds one of these limits is rejected:
 - 64 watches, each with 256 hosts and 16 services, and 4096 combinations of a host and a service across all watches.
 - 1024 pools and 1024 virtual services per director, 1024 servers per pool, and 16384 servers in total.
 - 256 clusters per witness.
-
 - 1024 virtual IPs on one node, counting all groups that list the node, as far as its *capacity* allows and regardless of *apart*.
 
 # EXAMPLES

@@ -79,8 +79,7 @@ _internals/processes.md_ lists the privileges of each process.
 	The directory for runtime files, including the control socket _haven.sock_. Default: _/run/haven_.
 
 *--state-dir* _DIR_
-	The directory for state that must survive a reboot: the node's votes in leader elections, its copy of the cluster state, and the event
-	log. Default: _/var/lib/haven_.
+	The directory for state that must survive a reboot. Default: _/var/lib/haven_.
 
 *-h*, *--help*
 	Prints the options.
@@ -94,8 +93,8 @@ _internals/processes.md_ lists the privileges of each process.
 
 # WITNESS
 
-*havend --witness* runs the arbiter of up to 256 clusters; see *haven-arbiters*(5). Its machine must not be a node of one of them, and
-should share no point of failure with the nodes. The witness drops root privileges after it has read the keys and bound its sockets.
+*havend --witness* runs the arbiter of up to 256 clusters; see *haven-arbiters*(5). Its machine must not be a node of one of them. The
+witness drops root privileges after it has read the keys and bound its sockets.
 
 The default configuration file is _/etc/haven/witness.conf_:
 
@@ -113,8 +112,7 @@ cluster mail { key = /etc/haven/mail.key }
 	The port to listen on. Range: 1 to 65535. Default: 6941.
 
 *cluster* _NAME_ { *key* = _FILE_ }
-	Makes the witness serve the cluster _NAME_. _FILE_ is the absolute path of that cluster's key file. The name and the key must be the
-	same as on the cluster's nodes.
+	A cluster to serve, with the absolute path of a copy of its key file.
 
 The witness saves each vote before it sends it, in one file per cluster in _/var/lib/haven-witness_. Without that file, the witness does not
 vote until the leader permits it. That requires more than half of the nodes, and takes about a second. Never restore such a file from a
@@ -125,15 +123,12 @@ which messages it rejected and why.
 
 # UPGRADING
 
-_upgrading.md_ has the procedure. On *haven restart*, the supervisor tests the installed havend and replaces itself with it, and the new
-haven-core adopts the resources before the lease expires. If the new haven-core fails immediately, the supervisor starts the previous
-version again.
+See _upgrading.md_, and *restart* in *haven*(8).
 
 # THE LEASE FILTER
 
-The lease filter blocks the virtual IPs when the lease has expired, even if all havend processes hang. It drops all packets to and from
-these addresses, including ARP and neighbor discovery. It consists of two eBPF programs on every interface, _haven_gate_in_ and
-_haven_gate_out_. Its setting is *gate*, and its line in *haven status* is *VIP filter*.
+The lease filter (setting *gate*) consists of two eBPF programs on every interface, _haven_gate_in_ and _haven_gate_out_. When the lease has
+expired, they drop all packets to and from the virtual IPs, even if havend hangs.
 
 On Linux 6.6 and later, with CAP_SYS_ADMIN, the programs are attached through TCX, and *bpftool net* (7.3 or later) lists them. Otherwise
 they are in a clsact qdisc, and *tc filter show dev* _DEVICE_ *ingress* lists one; see *gate-exclude* in *haven.conf*(5).
@@ -144,8 +139,8 @@ The filter has these requirements:
 - CAP_NET_ADMIN, and either CAP_BPF with CAP_PERFMON, or CAP_SYS_ADMIN.
 - On kernels before 5.11, 100 kB of locked memory (_LimitMEMLOCK_).
 
-havend.service grants these privileges, but an unprivileged container does not. Without the filter, a hung node can keep answering on its
-virtual IPs for a short time; see *gate* and *ungated-wait* in *haven.conf*(5).
+havend.service grants these privileges, but an unprivileged container does not. See *gate* and *ungated-wait* in *haven.conf*(5) for the
+consequences.
 
 # RUNNING IN A CONTAINER
 
@@ -169,8 +164,7 @@ Podman needs a systemd unit to start the container at boot; _packages.md_ has a 
 
 ## Required capabilities
 
-havend does not start without CAP_NET_RAW. If any other capability in this table is missing, havend starts, but the features that need that
-capability fail.
+havend does not start without CAP_NET_RAW. Without another of these capabilities, only the features that need it fail.
 
 [[ *Capability*
 :[ *Name in the status*
@@ -263,15 +257,6 @@ havend exits with status 0 after a graceful shutdown, 1 after a failure, 2 if an
 
 # FILES
 
-_/etc/haven/haven.conf_
-	The configuration.
-
-_/etc/haven/key_
-	The cluster key. It must be readable only by root.
-
-_/run/haven/haven.sock_, _/run/haven/view.sock_, _/run/haven/locks.sock_
-	The sockets for commands, queries and locks; see *haven-socket*(7).
-
 _/run/haven/running.conf_
 	A copy of the configuration that is in effect. haven-core starts with this file instead, and logs an event, in these cases:
 
@@ -284,10 +269,6 @@ _/run/haven/running.conf_
 _/run/haven/unconfirmed.conf_
 	The configuration that *haven reload --confirm* restores, and the time at which it does. The rollback survives a crash of haven-core. It
 	is canceled if you reload again, edit the configuration file, or stop and start havend.
-
-_/run/haven/restart-times_
-	The measured start and stop times of slow groups, from which automatic tuning derives the failure timeout. The file preserves these
-	times across *haven restart*.
 
 _ports-and-files.md_ lists the other files.
 
