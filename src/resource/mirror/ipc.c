@@ -1,11 +1,8 @@
 /* Encodes and decodes the JSON messages between haven-core and haven-mirror. Both programs link this file. */
 #include "resource/mirror/ipc.h"
 
-#include "base/json.h"
+#include "base/json_map.h"
 #include "base/text.h"
-
-#include <jansson.h>
-#include <string.h>
 
 static const char *const goal_names[MIRROR_GOAL_COUNT] = {"rest", "follow", "lead"};
 static const char *const role_names[MIRROR_ROLE_COUNT] = {"idle", "follows", "leads", "failed"};
@@ -18,213 +15,204 @@ void mirror_format_name(const char *cluster, const char *group, const char *path
         text_format(ret_name, MIRROR_NAME_SIZE, "%s %s %s", cluster, group, path);
 }
 
+static void join_lines(char *const *list, char *to, size_t size)
+{
+        for (size_t n = 0; list && *list; list++)
+                n += text_format(to + n, size - n, "%s\n", *list);
+}
+
+void mirror_options_from_config(const struct config_mirror *config, struct mirror_options *ret)
+{
+        *ret = (struct mirror_options){.scrub_ms = config->scrub.us / 1000,
+                                       .scrub_rate = config->scrub_rate,
+                                       .keep_deleted_ms = config->keep_deleted.us / 1000,
+                                       .keep_deleted_size = config->keep_deleted_size,
+                                       .on_change_delay_ms = config->on_change_delay.us / 1000,
+                                       .owners = config->owners,
+                                       .security_attributes = config->security_attributes};
+        join_lines(config->exclude, ret->exclude, sizeof(ret->exclude));
+        join_lines(config->on_change, ret->on_change, sizeof(ret->on_change));
+}
+
+/* Returns false if a member that is being read is missing or too long. */
+#define MAP_REQUIRED_TEXT(map, key, field)                                                                   \
+        ((map).reading ? json_copy_string((map).json, key, field, sizeof(field))                             \
+                       : (JSON_MAP_TEXT(map, key, field), true))
+
+static bool map_options(struct json_map map, struct mirror_options *o)
+{
+        bool by_name = !map.reading && o->owners == MIRROR_OWNERS_NAME;
+        bool security = !map.reading && o->security_attributes == MIRROR_SECURITY_REPLICATE;
+        bool valid = MAP_REQUIRED_TEXT(map, "exclude", o->exclude);
+
+        JSON_MAP_INT(map, "scrub_ms", o->scrub_ms);
+        JSON_MAP_INT(map, "scrub_rate", o->scrub_rate);
+        JSON_MAP_INT(map, "keep_deleted_ms", o->keep_deleted_ms);
+        JSON_MAP_INT(map, "keep_deleted_size", o->keep_deleted_size);
+        valid &= MAP_REQUIRED_TEXT(map, "on_change", o->on_change);
+        JSON_MAP_INT(map, "on_change_delay_ms", o->on_change_delay_ms);
+        JSON_MAP_BOOL(map, "owners_by_name", by_name);
+        JSON_MAP_BOOL(map, "replicate_security", security);
+        if (map.reading) {
+                o->owners = by_name ? MIRROR_OWNERS_NAME : MIRROR_OWNERS_NUMBER;
+                o->security_attributes = security ? MIRROR_SECURITY_REPLICATE : MIRROR_SECURITY_REPORT;
+        }
+        return valid;
+}
+
+static bool map_settings(struct json_map message, struct mirror_settings *s)
+{
+        struct json_map map = json_map_object(message, "settings");
+        bool valid = MAP_REQUIRED_TEXT(map, "cluster", s->cluster);
+
+        valid &= MAP_REQUIRED_TEXT(map, "node", s->node);
+        valid &= MAP_REQUIRED_TEXT(map, "path", s->path);
+        valid &= MAP_REQUIRED_TEXT(map, "name", s->name);
+        valid &= MAP_REQUIRED_TEXT(map, "manifest", s->manifest);
+        valid &= MAP_REQUIRED_TEXT(map, "address", s->address);
+        JSON_MAP_INT(map, "port", s->port);
+        valid &= MAP_REQUIRED_TEXT(map, "secret", s->secret);
+        valid &= MAP_REQUIRED_TEXT(map, "receivers", s->receivers);
+        valid &= MAP_REQUIRED_TEXT(map, "owners", s->owners);
+        JSON_MAP_TEXT(map, "run_dir", s->run_dir);
+        JSON_MAP_TEXT(map, "more_addresses", s->more_addresses);
+        return map_options(json_map_object(map, "options"), &s->options) && valid && s->path[0] == '/';
+}
+
 size_t mirror_settings_encode(const struct mirror_settings *s, char *text, size_t size)
 {
-        return json_encode_and_release(
-                json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:s, s:o}}", "settings",
-                          "cluster", s->cluster, "node", s->node, "path", s->path, "name", s->name,
-                          "manifest", s->manifest, "address", s->address, "port", (int)s->port, "secret",
-                          s->secret, "receivers", s->receivers, "owners", s->owners, "run_dir", s->run_dir,
-                          "more_addresses", s->more_addresses, "options",
-                          mirror_options_to_json(&s->options)),
-                text, size);
-}
+        struct json_map map = {.json = json_object(), .incomplete = &(bool){false}};
 
-size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *text, size_t size)
-{
-        return json_encode_and_release(
-                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:s, s:b, s:I, s:b}",
-                          "want", goal_names[w->goal], "heir", w->successor, "others", w->others, "peers",
-                          w->peers, "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
-                          (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
-                          (json_int_t)w->loss_ms, "order", (json_int_t)w->order, "more_owners",
-                          w->more_owners, "keep_fork", (int)w->keep_fork, "timeline_floor",
-                          (json_int_t)w->timeline_floor, "alone", (int)w->alone),
-                text, size);
-}
-
-static json_t *encode_problems(const struct mirror_status *s)
-{
-        json_t *problems = json_object();
-
-        for (size_t i = 0; i < s->problem_count; i++)
-                json_object_set_new(problems, s->problem[i].code, json_string(s->problem[i].cause));
-        return problems;
-}
-
-size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t size)
-{
-        json_t *list = json_array();
-
-        for (size_t i = 0; i < s->replica_count; i++)
-                json_array_append_new(list,
-                                      json_pack("{s:s, s:I, s:I, s:s*}", "node", s->replicas[i].node,
-                                                "unfinished", (json_int_t)s->replicas[i].unfinished,
-                                                "behind_ms", (json_int_t)s->replicas[i].behind_ms, "progress",
-                                                s->replicas[i].progress[0] ? s->replicas[i].progress : NULL));
-        json_t *json = json_pack(
-                "{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role", role_names[s->role],
-                "order", (json_int_t)s->order, "mark", tree_state_names[s->mark], "line", (json_int_t)s->line,
-                "version", (json_int_t)s->version, "chosen", (int)s->chosen, "unfinished",
-                (json_int_t)s->unfinished, "behind_ms", (json_int_t)s->behind_ms, "aside",
-                (json_int_t)s->quarantined_count, "text", s->text, "lacks", s->lacks, "receivers", list);
-        json_object_set_new(json, "opened", json_integer((json_int_t)s->opened));
-        json_object_set_new(json, "damaged", json_boolean(s->reboot.damaged));
-        json_object_set_new(json, "unpublished", json_boolean(s->reboot.unpublished));
-        json_object_set_new(json, "last_line", json_integer((json_int_t)s->handover.line));
-        json_object_set_new(json, "last_version", json_integer((json_int_t)s->handover.version));
-        json_object_set_new(json, "heir_has_last", json_boolean(s->handover.successor));
-        json_object_set_new(json, "all_have_last", json_boolean(s->handover.all));
-        json_object_set_new(json, "fork_line", json_integer((json_int_t)s->fork.timeline));
-        json_object_set_new(json, "base_line", json_integer((json_int_t)s->fork.base_line));
-        json_object_set_new(json, "base_version", json_integer((json_int_t)s->fork.base_version));
-        json_object_set_new(json, "changed_line", json_integer((json_int_t)s->fork.changed_line));
-        json_object_set_new(json, "connected", json_boolean(s->connected));
-        json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
-        json_object_set_new(json, "received_ms", json_integer(s->received_ms));
-        json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
-        if (s->large_files[0])
-                json_object_set_new(json, "large_files", json_string(s->large_files));
-        if (s->progress[0])
-                json_object_set_new(json, "progress", json_string(s->progress));
-        if (s->problem_count > 0)
-                json_object_set_new(json, "problems", encode_problems(s));
-        return json_encode_and_release(json, text, size);
-}
-
-/* --- Decoding --- */
-
-static char *copy_optional_string(const json_t *json, const char *key, char *text, size_t size)
-{
-        if (!json_copy_string(json, key, text, size))
-                text[0] = '\0';
-        return text;
+        map_settings(map, (struct mirror_settings *)s);
+        return json_map_encode(map, text, size);
 }
 
 bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *ret)
 {
-        json_t *json = json_loadb(text, n, 0, NULL), *s = json_object_get(json, "settings");
-        bool good = json_copy_string(s, "cluster", ret->cluster, sizeof(ret->cluster)) &&
-                    json_copy_string(s, "node", ret->node, sizeof(ret->node)) &&
-                    json_copy_string(s, "path", ret->path, sizeof(ret->path)) &&
-                    json_copy_string(s, "name", ret->name, sizeof(ret->name)) &&
-                    json_copy_string(s, "manifest", ret->manifest, sizeof(ret->manifest)) &&
-                    json_copy_string(s, "address", ret->address, sizeof(ret->address)) &&
-                    json_copy_string(s, "secret", ret->secret, sizeof(ret->secret)) &&
-                    json_copy_string(s, "receivers", ret->receivers, sizeof(ret->receivers)) &&
-                    json_copy_string(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
-                    mirror_options_from_json(json_object_get(s, "options"), &ret->options);
+        json_auto_t *json = json_loadb(text, n, 0, NULL);
 
-        copy_optional_string(s, "run_dir", ret->run_dir, sizeof(ret->run_dir));
-        copy_optional_string(s, "more_addresses", ret->more_addresses, sizeof(ret->more_addresses));
-        ret->port = (uint16_t)json_get_integer(s, "port");
-        json_decref(json);
-        return good;
+        return map_settings(json_map_reader(json), ret);
+}
+
+static bool map_desired_state(struct json_map map, struct mirror_desired_state *w)
+{
+        JSON_MAP_ENUM(map, "want", w->goal, goal_names);
+        bool valid = json_has_string(map.json, "want", goal_names[w->goal]);
+        JSON_MAP_TEXT(map, "heir", w->successor);
+        JSON_MAP_TEXT(map, "others", w->others);
+        JSON_MAP_TEXT(map, "peers", w->peers);
+        valid &= MAP_REQUIRED_TEXT(map, "epoch", w->epoch);
+        valid &= MAP_REQUIRED_TEXT(map, "owner", w->owner);
+        JSON_MAP_BOOL(map, "begin", w->begin);
+        JSON_MAP_INT(map, "settle_ms", w->settle_ms);
+        JSON_MAP_INT(map, "rate", w->rate);
+        JSON_MAP_INT(map, "loss_ms", w->loss_ms);
+        JSON_MAP_INT(map, "order", w->order);
+        JSON_MAP_TEXT(map, "more_owners", w->more_owners);
+        JSON_MAP_BOOL(map, "keep_fork", w->keep_fork);
+        JSON_MAP_INT(map, "timeline_floor", w->timeline_floor);
+        JSON_MAP_BOOL(map, "alone", w->alone);
+        return valid;
+}
+
+size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *text, size_t size)
+{
+        struct json_map map = {.json = json_object(), .incomplete = &(bool){false}};
+
+        map_desired_state(map, (struct mirror_desired_state *)w);
+        return json_map_encode(map, text, size);
 }
 
 bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desired_state *ret)
 {
-        json_t *json = json_loadb(text, n, 0, NULL);
-        int goal = json_get_enum(json, "want", goal_names, MIRROR_GOAL_COUNT);
-        bool good = goal >= 0 && json_copy_string(json, "epoch", ret->epoch, sizeof(ret->epoch)) &&
-                    json_copy_string(json, "owner", ret->owner, sizeof(ret->owner));
+        json_auto_t *json = json_loadb(text, n, 0, NULL);
 
-        if (good)
-                ret->goal = (enum mirror_goal)goal;
-        copy_optional_string(json, "others", ret->others, sizeof(ret->others));
-        copy_optional_string(json, "peers", ret->peers, sizeof(ret->peers));
-        copy_optional_string(json, "heir", ret->successor, sizeof(ret->successor));
-        copy_optional_string(json, "more_owners", ret->more_owners, sizeof(ret->more_owners));
-        ret->keep_fork = json_is_true(json_object_get(json, "keep_fork"));
-        ret->timeline_floor = (uint64_t)json_get_integer(json, "timeline_floor");
-        ret->alone = json_is_true(json_object_get(json, "alone"));
-        ret->begin = json_is_true(json_object_get(json, "begin"));
-        ret->settle_ms = (uint32_t)json_get_integer(json, "settle_ms");
-        ret->rate = (uint64_t)json_get_integer(json, "rate");
-        ret->loss_ms = json_get_integer(json, "loss_ms");
-        ret->order = (uint64_t)json_get_integer(json, "order");
-        json_decref(json);
-        return good;
+        return map_desired_state(json_map_reader(json), ret);
 }
 
-static void decode_replicas(const json_t *list, struct mirror_status *s)
+static void map_replica(struct json_map map, struct mirror_replica_status *r)
 {
-        const json_t *one;
-        size_t i;
-
-        s->replica_count = 0;
-        json_array_foreach(list, i, one)
-        {
-                struct mirror_replica_status *r = &s->replicas[s->replica_count];
-                if (s->replica_count == ARRAY_SIZE(s->replicas) ||
-                    !json_copy_string(one, "node", r->node, sizeof(r->node)))
-                        break;
+        JSON_MAP_TEXT(map, "node", r->node);
+        JSON_MAP_INT(map, "unfinished", r->unfinished);
+        JSON_MAP_INT(map, "behind_ms", r->behind_ms);
+        JSON_MAP_OPTIONAL_TEXT(map, "progress", r->progress);
+        if (map.reading) {
                 text_sanitize(r->node);
-                r->unfinished = (uint64_t)json_get_integer(one, "unfinished");
-                r->behind_ms = json_get_integer(one, "behind_ms");
-                text_sanitize(copy_optional_string(one, "progress", r->progress, sizeof(r->progress)));
-                s->replica_count++;
+                text_sanitize(r->progress);
         }
 }
 
-static void decode_problems(json_t *problems, struct mirror_status *s)
+static void map_problems(struct json_map map, struct mirror_status *s)
 {
-        const char *code;
-        const json_t *cause;
+        for (size_t i = 0; i < s->problem_count; i++)
+                JSON_MAP_TEXT(map, s->problem[i].code, s->problem[i].cause);
+}
 
-        s->problem_count = 0;
-        json_object_foreach(problems, code, cause)
-        {
-                if (s->problem_count == MIRROR_PROBLEMS_MAX || !json_is_string(cause))
-                        break;
-                struct mirror_problem *p = &s->problem[s->problem_count++];
-                text_copy(p->code, sizeof(p->code), code);
-                text_copy(p->cause, sizeof(p->cause), json_string_value(cause));
-                text_sanitize(p->cause);
-        }
+static void map_status(struct json_map map, struct mirror_status *s, int *replica_count)
+{
+        JSON_MAP_ENUM(map, "role", s->role, role_names);
+        JSON_MAP_INT(map, "order", s->order);
+        JSON_MAP_ENUM(map, "mark", s->mark, tree_state_names);
+        JSON_MAP_INT(map, "line", s->line);
+        JSON_MAP_INT(map, "version", s->version);
+        JSON_MAP_BOOL(map, "chosen", s->chosen);
+        JSON_MAP_INT(map, "unfinished", s->unfinished);
+        JSON_MAP_INT(map, "behind_ms", s->behind_ms);
+        JSON_MAP_INT(map, "aside", s->quarantined_count);
+        JSON_MAP_TEXT(map, "text", s->text);
+        JSON_MAP_TEXT(map, "lacks", s->lacks);
+        JSON_MAP_ARRAY(map, "receivers", s->replicas, *replica_count, map_replica);
+        JSON_MAP_INT(map, "opened", s->opened);
+        JSON_MAP_BOOL(map, "damaged", s->reboot.damaged);
+        JSON_MAP_BOOL(map, "unpublished", s->reboot.unpublished);
+        JSON_MAP_INT(map, "last_line", s->handover.line);
+        JSON_MAP_INT(map, "last_version", s->handover.version);
+        JSON_MAP_BOOL(map, "heir_has_last", s->handover.successor);
+        JSON_MAP_BOOL(map, "all_have_last", s->handover.all);
+        JSON_MAP_INT(map, "fork_line", s->fork.timeline);
+        JSON_MAP_INT(map, "base_line", s->fork.base_line);
+        JSON_MAP_INT(map, "base_version", s->fork.base_version);
+        JSON_MAP_INT(map, "changed_line", s->fork.changed_line);
+        JSON_MAP_BOOL(map, "connected", s->connected);
+        JSON_MAP_INT(map, "sent_ms", s->sent_ms);
+        JSON_MAP_INT(map, "received_ms", s->received_ms);
+        JSON_MAP_INT(map, "idle_ms", s->idle_ms);
+        JSON_MAP_OPTIONAL_TEXT(map, "large_files", s->large_files);
+        JSON_MAP_OPTIONAL_TEXT(map, "progress", s->progress);
+        if (s->problem_count > 0)
+                map_problems(json_map_object(map, "problems"), s);
+}
+
+size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t size)
+{
+        struct json_map map = {.json = json_object(), .sanitizes = true, .incomplete = &(bool){false}};
+
+        map_status(map, (struct mirror_status *)s, &(int){(int)s->replica_count});
+        return json_map_encode(map, text, size);
 }
 
 bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
 {
-        json_t *json = json_loadb(text, n, 0, NULL);
-        int role = json_get_enum(json, "role", role_names, MIRROR_ROLE_COUNT),
-            mark = json_get_enum(json, "mark", tree_state_names, MIRROR_TREE_STATE_COUNT);
-        bool good = role >= 0 && mark >= 0 && json_is_string(json_object_get(json, "text"));
+        json_auto_t *json = json_loadb(text, n, 0, NULL);
+        json_t *problems = json_object_get(json, "problems");
+        int replica_count = 0;
 
-        if (good) {
-                ret->role = (enum mirror_role)role;
-                ret->mark = (enum mirror_tree_state)mark;
-                ret->order = (uint64_t)json_get_integer(json, "order");
-                ret->line = (uint64_t)json_get_integer(json, "line");
-                ret->version = (uint64_t)json_get_integer(json, "version");
-                ret->opened = (uint64_t)json_get_integer(json, "opened");
-                ret->reboot.damaged = json_is_true(json_object_get(json, "damaged"));
-                ret->reboot.unpublished = json_is_true(json_object_get(json, "unpublished"));
-                ret->handover.line = (uint64_t)json_get_integer(json, "last_line");
-                ret->handover.version = (uint64_t)json_get_integer(json, "last_version");
-                ret->handover.successor = json_is_true(json_object_get(json, "heir_has_last"));
-                ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
-                ret->fork.timeline = (uint64_t)json_get_integer(json, "fork_line");
-                ret->fork.base_line = (uint64_t)json_get_integer(json, "base_line");
-                ret->fork.base_version = (uint64_t)json_get_integer(json, "base_version");
-                ret->fork.changed_line = (uint64_t)json_get_integer(json, "changed_line");
-                ret->connected = json_is_true(json_object_get(json, "connected"));
-                ret->sent_ms = json_get_integer(json, "sent_ms");
-                ret->received_ms = json_get_integer(json, "received_ms");
-                ret->idle_ms = json_get_integer(json, "idle_ms");
-                ret->chosen = json_is_true(json_object_get(json, "chosen"));
-                ret->unfinished = (uint64_t)json_get_integer(json, "unfinished");
-                ret->behind_ms = json_get_integer(json, "behind_ms");
-                ret->quarantined_count = (uint64_t)json_get_integer(json, "aside");
-                text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
-                text_sanitize(ret->text);
-                text_sanitize(copy_optional_string(json, "lacks", ret->lacks, sizeof(ret->lacks)));
-                text_sanitize(copy_optional_string(json, "large_files", ret->large_files,
-                                                   sizeof(ret->large_files)));
-                text_sanitize(copy_optional_string(json, "progress", ret->progress, sizeof(ret->progress)));
-                decode_replicas(json_object_get(json, "receivers"), ret);
-                decode_problems(json_object_get(json, "problems"), ret);
-        }
-        json_decref(json);
-        return good;
+        if (json_get_enum(json, "role", role_names, MIRROR_ROLE_COUNT) < 0 ||
+            json_get_enum(json, "mark", tree_state_names, MIRROR_TREE_STATE_COUNT) < 0 ||
+            !json_is_string(json_object_get(json, "text")))
+                return false;
+        ret->problem_count = 0;
+        for (void *at = json_object_iter(problems); at && ret->problem_count < MIRROR_PROBLEMS_MAX;
+             at = json_object_iter_next(problems, at))
+                text_copy(ret->problem[ret->problem_count++].code, sizeof(ret->problem->code),
+                          json_object_iter_key(at));
+        map_status(json_map_reader(json), ret, &replica_count);
+        ret->replica_count = (size_t)replica_count;
+        text_sanitize(ret->text);
+        text_sanitize(ret->lacks);
+        text_sanitize(ret->large_files);
+        text_sanitize(ret->progress);
+        for (size_t i = 0; i < ret->problem_count; i++)
+                text_sanitize(ret->problem[i].cause);
+        return true;
 }

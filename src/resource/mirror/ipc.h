@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/net/ip.h"
-#include "resource/mirror/options.h"
+#include "config/resource/mirror.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -29,6 +29,25 @@
 /* A special version number, used when the primary has changes that it could not offer to the replicas. No
  * replica ever reaches this version, so none counts as up to date. */
 #define MIRROR_VERSION_UNPUBLISHED INT64_MAX
+
+/* The settings of config/resource/mirror.h in a form without pointers, as haven-mirror receives them. They do
+ * not change while the process runs: a reload that changes one restarts haven-mirror. A zeroed struct turns
+ * every feature off. */
+struct mirror_options {
+        /* patterns of paths that are not replicated, each followed by a newline */
+        char exclude[MIRROR_EXCLUDE_BYTES_MAX];
+        int64_t scrub_ms;   /* interval between background verifications of all file contents; 0 means off */
+        int64_t scrub_rate; /* bytes per second; 0 means no limit */
+        int64_t keep_deleted_ms; /* how long deleted files stay in the trash; 0 means off */
+        int64_t keep_deleted_size;
+        /* absolute program path and arguments, each followed by a newline; "" for none */
+        char on_change[MIRROR_COMMAND_BYTES_MAX];
+        int64_t on_change_delay_ms;
+        enum mirror_owner_mapping owners;
+        enum mirror_security security_attributes;
+};
+
+void mirror_options_from_config(const struct config_mirror *config, struct mirror_options *ret);
 
 struct mirror_settings {
         char cluster[64], node[64]; /* the names of the cluster and of this node */
@@ -74,10 +93,8 @@ struct mirror_desired_state {
         char successor[64];
         int64_t loss_ms; /* the setting `loss`: how far a replica may lag and still take over */
         uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */
-        char others
-                /* names of the other nodes that replicate the tree, each followed by a space; "" if
-                 * unknown */
-                [MIRROR_NODE_LIST_SIZE];
+        /* names of the other nodes that replicate the tree, each followed by a space; "" if unknown */
+        char others[MIRROR_NODE_LIST_SIZE];
         /* addresses of the nodes in `others`, each followed by a space */
         char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE];
         uint64_t order; /* sequence number of this message; always increases */
@@ -148,10 +165,9 @@ struct mirror_status {
         enum mirror_tree_state mark;
         /* the replication position: the timeline, and the version within it (mirror rule M19) */
         uint64_t line, version;
-        uint64_t
-                /* the timeline that this node last began as primary; 0 if there is none, or if the node has
-                 * since replicated from another primary */
-                opened;
+        /* the timeline that this node last began as primary; 0 if there is none, or if the node has
+         * since replicated from another primary */
+        uint64_t opened;
         struct mirror_reboot_check reboot;
         struct mirror_handover_result handover;
         struct mirror_fork_status fork;

@@ -1,6 +1,6 @@
 # The protocol between haven-core and haven-mirror.
 mirror_ipc_lib = static_library(
-  'mirror_ipc', 'ipc.c', 'options.c', 'fs/private_mount.c', 'net/keys.c', 'request/format.c', 'scan/detect.c', 'scan/pattern.c',
+  'mirror_ipc', 'ipc.c', 'fs/private_mount.c', 'net/keys.c', 'request/format.c', 'scan/detect.c', 'scan/pattern.c',
   dependencies: [base, jansson, sodium], include_directories: inc)
 mirror_ipc = declare_dependency(link_with: mirror_ipc_lib, dependencies: [base, jansson, sodium], include_directories: inc)
 

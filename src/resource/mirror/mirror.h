@@ -74,10 +74,9 @@ struct mirror {
         struct change_hook *on_change;
         bool tree_replaced; /* the tree was last closed because another directory took its place */
         bool fully_scanned; /* the whole tree has been scanned since it was opened */
-        _Atomic uint64_t
-                /* the timeline that this node last began as primary; 0 if there is none, or if the node has
-                 * since replicated from another primary */
-                last_primary_timeline;
+        /* the timeline that this node last began as primary; 0 if there is none, or if the node has
+         * since replicated from another primary */
+        _Atomic uint64_t last_primary_timeline;
 
         /* Set before the primary's thread starts; see struct mirror_desired_state. */
         uint64_t timeline_floor;

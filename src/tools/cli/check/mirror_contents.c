@@ -6,7 +6,7 @@
 #include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
-#include "resource/mirror/options.h"
+#include "resource/mirror/ipc.h"
 #include "resource/mirror/scan/detect.h"
 #include "resource/mirror/scan/pattern.h"
 
