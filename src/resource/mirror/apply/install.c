@@ -418,7 +418,8 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
 
         text_format(s.name, sizeof(s.name), TREE_WORK_AREA_NAME "-%s", apply_work_file_name(number, file));
         if (w->item.hard_link_id)
-                manifest_find_by_hash(c->manifest, w->item.hash, try_link_to_existing_file, &s);
+                manifest_visit(manifest_find_by_hash(c->manifest, w->item.hash), try_link_to_existing_file,
+                               &s);
         int error = s.linked    ? 0
                     : new != -1 ? entry_copy_file(new, fd, s.name, UINT64_MAX)
                                 : entry_transfer(at, file, fd, s.name, false);

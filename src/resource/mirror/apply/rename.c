@@ -262,7 +262,7 @@ static bool is_inode_in_tree(struct applier *c, uint64_t inode)
         char path[ITEM_PATH_SIZE] = "";
         struct stat st;
 
-        manifest_find_by_inode(c->manifest, inode, get_single_link_path, path);
+        manifest_visit(manifest_find_by_inode(c->manifest, inode), get_single_link_path, path);
         return path[0] && stat_path(c, path, &st) == 0 && st.st_ino == inode;
 }
 

@@ -186,7 +186,7 @@ int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint
         struct local_content_search s = {.applier = c, .change = w, .work_number = number, .error = -ENOENT};
 
         if (w->item.type == ITEM_FILE && w->item.hard_link_id)
-                manifest_find_hard_links(c->manifest, &w->item, try_link_to_local_file, &s);
+                manifest_visit(manifest_find_hard_links(c->manifest, &w->item), try_link_to_local_file, &s);
         return s.error;
 }
 
@@ -201,7 +201,7 @@ bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR
         struct held_file h;
         bool here = false;
 
-        manifest_find_by_hash(c->manifest, hash, set_found_flag, &here);
+        manifest_visit(manifest_find_by_hash(c->manifest, hash), set_found_flag, &here);
         return here || manifest_find_held_by_hash(c->manifest, hash, &h);
 }
 
@@ -225,7 +225,7 @@ static int stage_file(struct applier *c, const struct queued_change *w, uint64_t
                 auto_close int fd = apply_create_staged_file(c, number);
                 return fd < 0 ? fd : apply_file_attributes(fd, &w->item);
         }
-        manifest_find_by_hash(c->manifest, w->item.hash, try_copy_from_local_file, &s);
+        manifest_visit(manifest_find_by_hash(c->manifest, w->item.hash), try_copy_from_local_file, &s);
         if ((s.error == -ENOENT || s.error == -ESTALE) &&
             manifest_find_held_by_hash(c->manifest, w->item.hash, &h)) {
                 int fd = openat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(h.work_number, name),

@@ -81,7 +81,7 @@ static bool find_new_damage(struct scan *l, int fd, const char *name, const stru
          * write, which explains the new content. */
         if (!l->file_events || is->mtime == item_timespec_ns(&st->st_ctim))
                 return false;
-        manifest_find_by_inode(l->manifest, st->st_ino, find_previous_content, &p);
+        manifest_visit(manifest_find_by_inode(l->manifest, st->st_ino), find_previous_content, &p);
         if (!p.found || p.published || !is_certain_damage(l, fd, name, p.linked || st->st_nlink > 1))
                 return false;
         *ret = (struct damaged_file){.inode = st->st_ino,
@@ -188,7 +188,7 @@ static bool preserve_intact_version(struct scan *l, uint64_t inode, const struct
                 return false;
         bool logged = manifest_content_get(l->manifest, CONTENT_MISSING, p.damage.recorded,
                                            &(struct content_record){0});
-        manifest_find_by_inode(l->manifest, inode, mark_intact_version_as_lost, &p);
+        manifest_visit(manifest_find_by_inode(l->manifest, inode), mark_intact_version_as_lost, &p);
         if (p.found && !logged)
                 log_warning(
                         "%s/%s was changed or removed while it was damaged. Any new version might still contain the damage, so the replicas keep their previous versions in quarantine (see 'haven files')",
@@ -231,7 +231,7 @@ static bool check_if_hard_link_removed(void *user, const char *dir, const struct
 static void check_removed_inode(struct scan *l, struct removal_check *x, uint64_t inode)
 {
         x->affected = x->present = false;
-        manifest_find_by_inode(l->manifest, inode, check_if_hard_link_removed, x);
+        manifest_visit(manifest_find_by_inode(l->manifest, inode), check_if_hard_link_removed, x);
         if (x->affected && !x->present && preserve_intact_version(l, inode, NULL) && !l->is_initial)
                 l->needs_new_timeline = true;
 }

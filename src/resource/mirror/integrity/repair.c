@@ -40,7 +40,7 @@ static struct path_set find_damaged_file_paths(struct manifest *m, const struct 
 {
         struct name_search n = {.damage = d};
 
-        manifest_find_by_inode(m, d->inode, collect_damaged_file_path, &n);
+        manifest_visit(manifest_find_by_inode(m, d->inode), collect_damaged_file_path, &n);
         return n.found;
 }
 
@@ -296,7 +296,7 @@ static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_
         int fd = -1;
 
         manifest_begin(c->manifest);
-        manifest_find_by_hash(c->manifest, hash, collect_path_with_hash, &candidates);
+        manifest_visit(manifest_find_by_hash(c->manifest, hash), collect_path_with_hash, &candidates);
         (void)manifest_commit(c->manifest);
         for (size_t i = 0; i < candidates.count && fd < 0; i++)
                 fd = open_if_intact(c, candidates.dir[i], hash);

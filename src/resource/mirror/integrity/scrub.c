@@ -293,7 +293,7 @@ void scrub_recheck_damaged_files(struct checker *c)
                 struct damaged_row_search s = {.damage = &d};
 
                 manifest_begin(c->manifest);
-                manifest_find_by_inode(c->manifest, d.inode, match_damaged_row, &s);
+                manifest_visit(manifest_find_by_inode(c->manifest, d.inode), match_damaged_row, &s);
                 bool incomplete = is_manifest_incomplete(c->manifest);
                 if (manifest_commit(c->manifest) < 0 || s.unchanged)
                         continue;

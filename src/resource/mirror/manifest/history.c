@@ -97,12 +97,13 @@ static void mark_skipped_files_missing(struct mirror *m, const struct timelines 
 {
         struct scan l = {.hash = m->hash, .manifest = m->manifest};
 
-        manifest_for_each_vm_image(m->manifest, mark_path_version_as_lost, &l);
+        manifest_visit(manifest_find_vm_images(m->manifest), mark_path_version_as_lost, &l);
         for (size_t i = 0; i < mine->count; i++)
-                manifest_for_each_change(m->manifest,
-                                         (struct version_stamp){.timeline = mine->entries[i].timeline,
-                                                                .version = VERSION_SKIPPED - 1},
-                                         mark_path_version_as_lost, &l);
+                manifest_visit(
+                        manifest_find_changes(m->manifest,
+                                              (struct version_stamp){.timeline = mine->entries[i].timeline,
+                                                                     .version = VERSION_SKIPPED - 1}),
+                        mark_path_version_as_lost, &l);
 }
 
 static bool has_rebooted(struct manifest *m)
@@ -174,8 +175,9 @@ static void verify_unsynced_files(struct mirror *m, uint64_t line)
         struct reboot_verification v = {.scan = {.tree = &m->tree, .hash = m->hash}};
         uint64_t synced = manifest_get_number(m->manifest, "synced");
 
-        manifest_for_each_change(m->manifest, (struct version_stamp){.timeline = line, .version = synced},
-                                 verify_file_after_reboot, &v);
+        manifest_visit(manifest_find_changes(m->manifest,
+                                             (struct version_stamp){.timeline = line, .version = synced}),
+                       verify_file_after_reboot, &v);
         if (v.lost == 0) {
                 manifest_set_number(m->manifest, "synced", manifest_get_number(m->manifest, "version"));
                 return;
@@ -347,7 +349,7 @@ bool history_keeps_fork(struct mirror *m, const struct timelines *theirs, uint64
         /* The version of the timeline does not tell, because a power failure can have reverted the manifest.
          * The scan has then recorded the later files as local changes. */
         manifest_begin(k);
-        manifest_for_each_row(k, find_change_of_fork, &s);
+        manifest_visit(manifest_find_all(k), find_change_of_fork, &s);
         if (s.found)
                 manifest_set_number(k, "strict", 1);
         bool failed = manifest_commit(k) < 0 || manifest_sync(k) < 0;

@@ -1,19 +1,21 @@
-/* Defines the manifest's SQLite schema and statements, and implements opening, transactions and error
- * handling. */
+/* Defines the manifest's SQLite schema, and implements opening, transactions and error handling. */
 #include "resource/mirror/manifest/manifest_internal.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
-#include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 /* bytes of disk space reserved for the manifest, so that deletions can still be recorded on a full disk */
 #define SPACE_RESERVE_BYTES (4 << 20)
@@ -48,138 +50,9 @@ static const char temp_schema_sql[] =
         "CREATE INDEX IF NOT EXISTS temp.reusable_by_hash ON reusable(hash, shared, mtime);"
         "CREATE INDEX IF NOT EXISTS temp.reusable_by_size ON reusable(size) WHERE shrinks;";
 
-#define ENTRY_COLUMNS    "dir, name, " ITEM_COLUMNS ", inode, ctime, line, version, born, first, missing"
-#define QUEUE_COLUMNS    "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
-#define DIGEST           "digest(dir, name, " ITEM_COLUMNS ", line, version)"
-#define REUSABLE_COLUMNS "dir, name, hash, size, shared, deleted"
-
-/* Decides what happens when a hash is already in a content list. CONTENT_VANISHED (0) and
- * CONTENT_UNLINKED_NAMES (3) always take the new values. The other lists keep the values with the newer
- * stamp. */
-#define CONTENT_UPSERT_CLAUSE                                                                                \
-        "ON CONFLICT(list, hash) DO UPDATE SET version = excluded.version, born = excluded.born "            \
-        "WHERE list IN (0, 3) OR (excluded.born, excluded.version) > (born, version)"
-
-static const char *const statement_sql[SQL_STATEMENT_COUNT] = {
-        [SQL_ROW_CHILDREN] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE dir = ? AND kind <> 0 ORDER BY name",
-        [SQL_ROW_GET] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE dir = ? AND name = ?",
-        [SQL_ROW_PUT] = "REPLACE INTO entry(" ENTRY_COLUMNS ") VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)",
-        [SQL_ROW_DELETE] = "DELETE FROM entry WHERE dir = ? AND name = ?",
-        [SQL_ROW_UPDATE_STAMP] =
-                "UPDATE entry SET line = ?, version = ?, born = ?, first = ? WHERE dir = ? AND name = ?",
-        [SQL_ROW_EXISTS] = "SELECT 1 FROM entry LIMIT 1",
-        [SQL_FILE_COUNT] = "SELECT count(*) FROM entry WHERE kind = 2",
-        [SQL_ROW_UPDATE_INODE] =
-                "UPDATE entry SET inode = ?, ctime = ?, missing = 0 WHERE dir = ? AND name = ?",
-        [SQL_ROW_BY_HASH] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE hash = ? AND kind = 2",
-        [SQL_ROW_BY_INODE] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE inode = ? AND kind = 2",
-        [SQL_ROW_BY_INODE_CTIME] =
-                "SELECT " ENTRY_COLUMNS " FROM entry WHERE inode = ? AND ctime = ? AND kind = 2 LIMIT 1",
-        [SQL_LINKS_LIST] = "SELECT " ENTRY_COLUMNS
-                           " FROM entry INDEXED BY links WHERE shared <> 0 AND shared = ?7 AND hash = ?8 AND "
-                           "mtime = ?6 AND mode = ?2 AND uid = ?3 AND gid = ?4 AND extra = ?9",
-        [SQL_LINKS_COUNT] =
-                "SELECT count(*) FROM entry INDEXED BY by_state WHERE inode = ? AND kind = 2 AND shared = ?",
-        [SQL_LINKS_UPDATE] =
-                "UPDATE entry SET mode = ?2, uid = ?3, gid = ?4, size = ?5, mtime = ?6, hash = ?8, extra = ?9, "
-                "ctime = ?10 WHERE inode = ?11 AND kind = 2",
-        [SQL_ROW_OTHER_NAME] =
-                "SELECT dir, name FROM entry WHERE inode = ?1 AND kind = 2 AND (dir, name) <> (?2, ?3) UNION ALL "
-                "SELECT dir, name FROM entry WHERE inode = ?1 AND kind = 4 AND size = 1 AND (dir, name) <> (?2, ?3) LIMIT 1",
-        [SQL_ROW_IS_VM_IMAGE] =
-                "SELECT 1 FROM entry WHERE inode = ? AND kind = 4 AND size = 1 AND (dir, name) <> (?, ?)",
-        [SQL_ROW_VM_IMAGES] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE kind = 4 AND size = 1",
-        [SQL_ROW_CHANGES] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE line = ? AND version > ?",
-        [SQL_ROW_ALL] = "SELECT " ENTRY_COLUMNS " FROM entry WHERE kind <> 0",
-        [SQL_ROW_NEXT_FILE] =
-                "SELECT " ENTRY_COLUMNS
-                " FROM entry WHERE (dir, name) > (?, ?) AND +kind = 2 ORDER BY dir, name LIMIT 1",
-        [SQL_ROW_OWNERS] =
-                "SELECT DISTINCT 1, 0, uid, gid, 0, 0, 0, x'', CASE WHEN kind <> 3 AND "
-                "instr(extra, CAST('system.posix_acl' AS BLOB)) THEN extra ELSE x'' END FROM entry WHERE kind IN (1, 2, 3)",
-        [SQL_ROW_CARRY_OVER_SKIPPED] = "UPDATE entry SET line = ? WHERE line = ? AND version = ?",
-        [SQL_ROW_INVALIDATE] = "UPDATE entry SET ctime = 0 WHERE line = ? AND version > ?",
-        [SQL_ROW_RESTAMP] =
-                "UPDATE entry SET line = ?1, version = ?2, born = ?2, first = ?2 WHERE kind <> 0 AND "
-                "(line = ?3 AND version > ?4 OR line > ?3 AND line < ?5)",
-        [SQL_ROW_DIGEST] = "SELECT " DIGEST " FROM entry WHERE kind <> 0",
-        [SQL_TOMBSTONE_CUTOFF] =
-                "SELECT version FROM entry WHERE line = ? AND kind = 0 ORDER BY version DESC LIMIT 1 "
-                "OFFSET ?",
-        [SQL_TOMBSTONE_PRUNE] = "DELETE FROM entry WHERE line = ? AND kind = 0 AND version <= ?",
-        [SQL_TOMBSTONE_DELETE_OLD] = "DELETE FROM entry WHERE kind = 0 AND line NOT IN (?, ?)",
-        [SQL_CONTENT_ADD] = "INSERT INTO content VALUES(?, ?, ?, ?) " CONTENT_UPSERT_CLAUSE,
-        [SQL_CONTENT_ADD_OLD_NAMES] =
-                "WITH RECURSIVE known(name) AS (VALUES(?) UNION SELECT hash FROM content WHERE list = 3 AND "
-                "born = ? UNION SELECT before FROM former JOIN known USING(name) LIMIT 1000) "
-                "INSERT INTO content SELECT 1, name, ?, ? FROM known WHERE true " CONTENT_UPSERT_CLAUSE,
-        [SQL_CONTENT_PRUNE] = "DELETE FROM content WHERE list = ? AND version <= ?",
-        [SQL_CONTENT_REMOVE] = "DELETE FROM content WHERE list = ? AND hash = ?",
-        [SQL_CONTENT_LIST] = "SELECT hash, version, born FROM content WHERE list = ?",
-        [SQL_CONTENT_GET] = "SELECT version, born FROM content WHERE list = ? AND hash = ?",
-        [SQL_CONTENT_CLEAR_RECOVERED] =
-                "DELETE FROM content WHERE list = ? AND EXISTS(SELECT 1 FROM entry WHERE "
-                "entry.hash = content.hash AND entry.kind = 2)",
-        [SQL_CONTENT_MARK_OLD] = "UPDATE content SET version = 0 WHERE list = ?",
-        [SQL_RENAME_ADD] = "REPLACE INTO former VALUES(?, ?, ?, ?)",
-        [SQL_UNLINKED_NAME_EXISTS] = "SELECT 1 FROM content WHERE list = 3 AND born = ?",
-        [SQL_UNLINKED_NAME_UNRESOLVED] = "SELECT 1 FROM content WHERE list = 3 AND born = ? AND "
-                                         "version >= (SELECT min(version) FROM content WHERE list = 0)",
-        [SQL_RENAME_RESOLVE] =
-                "REPLACE INTO former SELECT ?, hash, ?, ? FROM content WHERE list = 3 AND born = ?",
-        [SQL_UNLINKED_NAME_DELETE] = "DELETE FROM content WHERE list = 3 AND born = ?",
-        [SQL_RENAME_SINCE] = "SELECT name, before, line, version FROM former WHERE line = ? AND version > ?",
-        [SQL_RENAME_NEWEST] =
-                "SELECT name, before, line, version FROM former ORDER BY line DESC, version DESC LIMIT ?",
-        [SQL_RENAME_PRUNE] = "DELETE FROM former WHERE (line, version) <= (SELECT line, version FROM former "
-                             "ORDER BY line DESC, version DESC LIMIT 1 OFFSET ?)",
-        [SQL_HELD_ADD] = "REPLACE INTO held(number, until, path, hash) VALUES(?, ?, ?, ?)",
-        [SQL_HELD_REMOVE] = "DELETE FROM held WHERE number = ?",
-        [SQL_HELD_SET_RELEASE_VERSION] = "UPDATE held SET until = ?",
-        [SQL_HELD_FIND_RELEASABLE] = "SELECT number, until, path, hash FROM held WHERE until <= ? LIMIT 1",
-        [SQL_HELD_BY_HASH] = "SELECT number, until, path, hash FROM held WHERE hash = ? LIMIT 1",
-        [SQL_VALUE_GET] = "SELECT value FROM thing WHERE name = ?",
-        [SQL_VALUE_PUT] = "REPLACE INTO thing VALUES(?, ?)",
-        [SQL_REUSABLE_CLEAR] = "DELETE FROM reusable",
-        [SQL_REUSABLE_BUILD] =
-                "INSERT INTO reusable SELECT e.dir, e.name, e.hash, e.size, (e.hash = w.hash) * w.shared, w.kind = 0, "
-                "e.mtime, w.size < e.size FROM wanted w CROSS JOIN entry e ON e.dir = w.dir AND e.name = w.name "
-                "WHERE e.kind = 2 AND e.size > 0 AND e.shared = 0 AND (w.kind = 0 AND w.size = 0 OR w.kind = 3 OR "
-                "w.kind = 2 AND (e.hash <> w.hash OR w.shared <> 0))",
-        [SQL_REUSABLE_FIND] =
-                "SELECT " REUSABLE_COLUMNS
-                " FROM reusable WHERE hash = ? AND shared = ? AND mtime BETWEEN ? AND ? LIMIT 1",
-        [SQL_REUSABLE_FIND_SHORTER] =
-                "SELECT " REUSABLE_COLUMNS
-                " FROM reusable WHERE shrinks AND size >= ? AND size < ? ORDER BY size DESC LIMIT 1",
-        [SQL_REUSABLE_REMOVE] = "DELETE FROM reusable WHERE dir = ? AND name = ?",
-        [SQL_QUEUE_CLEAR] = "DELETE FROM wanted",
-        [SQL_QUEUE_PUT] =
-                "REPLACE INTO wanted(" QUEUE_COLUMNS ") VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,0,?,?)",
-        [SQL_QUEUE_REMOVE] = "DELETE FROM wanted WHERE dir = ? AND name = ?",
-        [SQL_QUEUE_DELETE_UNLISTED] =
-                "INSERT INTO wanted SELECT dir, name, 0, 0, 0, 0, 0, 0, 0, x'', x'', ?, ?, 0, 0, 2, 0, 0, 0 "
-                "FROM entry WHERE kind <> 0 AND NOT EXISTS(SELECT 1 FROM wanted WHERE "
-                "wanted.dir = entry.dir AND wanted.name = entry.name)",
-        [SQL_QUEUE_COUNT] = "SELECT count(*) FROM wanted",
-        [SQL_QUEUE_BYTES] = "SELECT total(size) FROM wanted",
-        [SQL_QUEUE_DIGEST] =
-                "SELECT " DIGEST " FROM (SELECT dir, name, " ITEM_COLUMNS
-                ", line, version FROM wanted UNION ALL "
-                "SELECT dir, name, " ITEM_COLUMNS
-                ", line, version FROM entry WHERE (dir, name) IN (SELECT dir, name FROM wanted)) WHERE kind <> 0",
-        [SQL_QUEUE_HAS_TOMBSTONE] =
-                "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0 AND born <> 0",
-        [SQL_QUEUE_HAS_DELETION] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0",
-        [SQL_QUEUE_RESET_STATES] = "UPDATE wanted SET state = 0 WHERE state <> 0",
-        [SQL_QUEUE_SET_STATE] = "UPDATE wanted SET state = ? WHERE dir = ? AND name = ?",
-        [SQL_QUEUE_REORDER] = "UPDATE wanted SET place = ? WHERE dir = ? AND name = ?",
-        [SQL_QUEUE_LIST] =
-                "SELECT " QUEUE_COLUMNS " FROM wanted WHERE part = ? AND state = ? ORDER BY place, dir, name",
-        [SQL_QUEUE_LIST_REVERSE] =
-                "SELECT " QUEUE_COLUMNS " FROM wanted WHERE part = ? AND state = ? ORDER BY place DESC, "
-                "dir DESC, name DESC",
-};
+/* The flag is global, because a process has one manifest, and any of its connections may encounter the
+ * damage. */
+static atomic_bool damaged;
 
 static void record_sqlite_error(struct manifest *m, const char *what)
 {
@@ -192,7 +65,7 @@ static void record_sqlite_error(struct manifest *m, const char *what)
                    : code == SQLITE_CORRUPT || code == SQLITE_NOTADB ? -EUCLEAN
                                                                      : -EIO;
         if (m->error == -EUCLEAN)
-                manifest_set_damaged(true);
+                atomic_store(&damaged, true);
         if (m->error != m->logged_error)
                 log_error(
                         "manifest: %s: %s; haven cannot use the mirror's manifest; check the disk of the state directory for errors and free space",
@@ -200,124 +73,60 @@ static void record_sqlite_error(struct manifest *m, const char *what)
         m->logged_error = m->error;
 }
 
-static void bind_parameters(sqlite3_stmt *s, const char *types, va_list args)
+struct manifest_query *manifest_prepare(struct manifest *m, const char *sql, const struct sql_value *value,
+                                        size_t count)
 {
-        for (int i = 1; *types; types++, i++) {
-                if (*types == 'i') {
-                        sqlite3_bind_int64(s, i, va_arg(args, int64_t));
-                } else if (*types == 't') {
-                        const char *t = va_arg(args, const char *);
-                        sqlite3_bind_blob(s, i, t, (int)strlen(t), SQLITE_TRANSIENT);
-                } else if (*types == 'h') {
-                        sqlite3_bind_blob(s, i, va_arg(args, const uint8_t *), MIRROR_HASH_SIZE,
-                                          SQLITE_TRANSIENT);
-                } else {
-                        const void *bytes = va_arg(args, const void *);
-                        size_t n = va_arg(args, size_t);
-                        if (n > 0)
-                                sqlite3_bind_blob(s, i, bytes, (int)n, SQLITE_TRANSIENT);
-                        else
-                                sqlite3_bind_zeroblob(s, i, 0);
-                }
-        }
-}
-
-sqlite3_stmt *manifest_prepare(struct manifest *m, enum manifest_statement q, const char *types, ...)
-{
-        va_list args;
+        size_t slot = (uintptr_t)sql % MANIFEST_QUERY_SLOTS;
 
         if (m->error)
                 return NULL;
-        if (!m->statement[q] && sqlite3_prepare_v3(m->db, statement_sql[q], -1, SQLITE_PREPARE_PERSISTENT,
-                                                   &m->statement[q], NULL) != SQLITE_OK) {
-                record_sqlite_error(m, statement_sql[q]);
+        while (m->query[slot].sql && m->query[slot].sql != sql)
+                slot = (slot + 1) % MANIFEST_QUERY_SLOTS;
+        struct manifest_query *q = &m->query[slot];
+        q->manifest = m;
+        q->sql = sql;
+        if (!q->statement &&
+            sqlite3_prepare_v3(m->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &q->statement, NULL) != SQLITE_OK) {
+                record_sqlite_error(m, sql);
                 return NULL;
         }
-        sqlite3_reset(m->statement[q]);
-        va_start(args, types);
-        bind_parameters(m->statement[q], types, args);
-        va_end(args);
-        return m->statement[q];
+        sqlite3_reset(q->statement);
+        for (int i = 1; i < (int)count; i++)
+                if (!value[i].is_blob)
+                        sqlite3_bind_int64(q->statement, i, value[i].number);
+                else if (value[i].size > 0)
+                        sqlite3_bind_blob(q->statement, i, value[i].bytes, (int)value[i].size,
+                                          SQLITE_TRANSIENT);
+                else
+                        sqlite3_bind_zeroblob(q->statement, i, 0);
+        return q;
 }
 
-bool manifest_step(struct manifest *m, sqlite3_stmt *s)
+bool manifest_step(struct manifest_query *q)
 {
-        if (!s || m->error)
+        if (!q || q->manifest->error)
                 return false;
-        int r = sqlite3_step(s);
+        int r = sqlite3_step(q->statement);
         if (r == SQLITE_ROW)
                 return true;
         if (r != SQLITE_DONE)
-                record_sqlite_error(m, "query failed");
-        sqlite3_reset(s);
+                record_sqlite_error(q->manifest, "query failed");
+        sqlite3_reset(q->statement);
         return false;
 }
 
-void manifest_exec(struct manifest *m, sqlite3_stmt *s)
+static void finalize_queries(struct manifest *m)
 {
-        while (manifest_step(m, s))
-                ;
-}
-
-uint64_t manifest_query_number(struct manifest *m, sqlite3_stmt *s)
-{
-        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
-
-        if (s)
-                sqlite3_reset(s);
-        return n;
-}
-
-bool manifest_column_text(sqlite3_stmt *s, int column, char *to, size_t size)
-{
-        size_t n = (size_t)sqlite3_column_bytes(s, column);
-
-        if (n >= size)
-                return false;
-        if (n > 0)
-                memcpy(to, sqlite3_column_blob(s, column), n);
-        to[n] = '\0';
-        return true;
-}
-
-void manifest_column_hash(sqlite3_stmt *s, int column, uint8_t hash[static MIRROR_HASH_SIZE])
-{
-        memset(hash, 0, MIRROR_HASH_SIZE);
-        if (sqlite3_column_bytes(s, column) == MIRROR_HASH_SIZE)
-                memcpy(hash, sqlite3_column_blob(s, column), MIRROR_HASH_SIZE);
-}
-
-bool manifest_column_item(struct manifest *m, sqlite3_stmt *s, int first, struct item *ret_item)
-{
-        struct item i = {.type = (enum item_type)sqlite3_column_int(s, first),
-                         .mode = (uint32_t)sqlite3_column_int64(s, first + 1),
-                         .uid = (uint32_t)sqlite3_column_int64(s, first + 2),
-                         .gid = (uint32_t)sqlite3_column_int64(s, first + 3),
-                         .size = (uint64_t)sqlite3_column_int64(s, first + 4),
-                         .mtime = sqlite3_column_int64(s, first + 5),
-                         .hard_link_id = (uint64_t)sqlite3_column_int64(s, first + 6),
-                         .extra_size = (size_t)sqlite3_column_bytes(s, first + 8)};
-
-        manifest_column_hash(s, first + 7, i.hash);
-        if (i.extra_size > 0) {
-                i.extra = malloc(i.extra_size);
-                if (!i.extra) {
-                        m->error = -ENOMEM;
-                        return false;
-                }
-                memcpy(i.extra, sqlite3_column_blob(s, first + 8), i.extra_size);
-        }
-        *ret_item = i;
-        return true;
+        for (int i = 0; i < MANIFEST_QUERY_SLOTS; i++)
+                sqlite3_finalize(m->query[i].statement);
+        memset(m->query, 0, sizeof(m->query));
 }
 
 /* --- Opening and transactions --- */
 
 static int execute_sql(struct manifest *m, const char *sql)
 {
-        if (m->error)
-                return m->error;
-        if (sqlite3_exec(m->db, sql, NULL, NULL, NULL) != SQLITE_OK)
+        if (!m->error && sqlite3_exec(m->db, sql, NULL, NULL, NULL) != SQLITE_OK)
                 record_sqlite_error(m, sql);
         return m->error;
 }
@@ -338,7 +147,8 @@ static int read_schema_version(struct manifest *m)
  * harmless: the node then merely reports an older replication position than it has. */
 #define JOURNAL_PRAGMAS "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
 
-int manifest_create_schema(struct manifest *m)
+/* Creates the tables that do not exist. Returns 0 or a negative errno. */
+static int create_schema(struct manifest *m)
 {
         char sql[64];
 
@@ -358,28 +168,45 @@ void manifest_configure_sqlite(void)
         (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
 }
 
+/* The SQL aggregate digest() is the exclusive or of one hash per row. Nodes compare their digests, so
+ * the result must not depend on the release or on the byte order. */
+static void add_row_to_digest(sqlite3_context *context, int count, sqlite3_value **column)
+{
+        uint64_t *digest = sqlite3_aggregate_context(context, sizeof(*digest)), hash = 0;
+
+        for (int i = 0; i < count; i++)
+                if (sqlite3_value_type(column[i]) == SQLITE_INTEGER) {
+                        uint64_t number = htole64((uint64_t)sqlite3_value_int64(column[i]));
+                        hash = XXH3_64bits_withSeed(&number, sizeof(number), hash);
+                } else {
+                        const void *bytes = sqlite3_value_blob(column[i]);
+                        hash = XXH3_64bits_withSeed(bytes, (size_t)sqlite3_value_bytes(column[i]), hash);
+                }
+        if (digest)
+                *digest ^= hash;
+        else
+                sqlite3_result_error_nomem(context);
+}
+
+static void return_digest(sqlite3_context *context)
+{
+        const int64_t *digest = sqlite3_aggregate_context(context, 0);
+
+        sqlite3_result_int64(context, digest ? *digest : 0);
+}
+
 static int open_database(struct manifest *m, const char *path, bool write)
 {
         int flags = write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE;
 
         if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK ||
-            manifest_define_digest(m->db) != SQLITE_OK) {
+            sqlite3_create_function(m->db, "digest", -1, SQLITE_UTF8, NULL, NULL, add_row_to_digest,
+                                    return_digest) != SQLITE_OK) {
                 record_sqlite_error(m, path);
                 return m->error;
         }
         sqlite3_busy_timeout(m->db, 10000);
-        return write ? manifest_create_schema(m) : execute_sql(m, JOURNAL_PRAGMAS);
-}
-
-static void remove_database_files(const char *path)
-{
-        char sibling[ITEM_PATH_SIZE + 8];
-
-        unlink(path);
-        snprintf(sibling, sizeof(sibling), "%s-wal", path);
-        unlink(sibling);
-        snprintf(sibling, sizeof(sibling), "%s-shm", path);
-        unlink(sibling);
+        return write ? create_schema(m) : execute_sql(m, JOURNAL_PRAGMAS);
 }
 
 int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
@@ -399,26 +226,26 @@ int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
                 log_warning(
                         "manifest: %s is damaged or has an unknown format; rebuilding this file index from the mirrored files",
                         path);
-                remove_database_files(path);
-                manifest_set_damaged(false);
+                unlink(path);
+                unlink(PATH_FORMAT("%s-wal", path));
+                unlink(PATH_FORMAT("%s-shm", path));
+                atomic_store(&damaged, false);
         }
 }
 
 void manifest_set_space_reserve(const char *path, bool keep)
 {
-        char spare[ITEM_PATH_SIZE + 8];
+        const char *spare = PATH_FORMAT("%s-spare", path);
 
-        snprintf(spare, sizeof(spare), "%s-spare", path);
         if (!keep) {
                 unlink(spare);
                 return;
         }
-        int fd = open(spare, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        auto_close int fd = open(spare, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
         if (fd == -1)
                 return; /* The usual cause is that the file that reserves the space already exists. */
         if (posix_fallocate(fd, 0, SPACE_RESERVE_BYTES) != 0)
                 unlink(spare);
-        close(fd);
 }
 
 bool manifest_has_free_space(struct manifest *m)
@@ -435,8 +262,7 @@ void manifest_close(struct manifest *m)
 {
         if (!m)
                 return;
-        for (int i = 0; i < SQL_STATEMENT_COUNT; i++)
-                sqlite3_finalize(m->statement[i]);
+        finalize_queries(m);
         sqlite3_close(m->db);
         free(m);
 }
@@ -452,14 +278,6 @@ void manifest_release_memory(struct manifest *m)
 {
         (void)sqlite3_db_release_memory(m->db);
         (void)malloc_trim(0);
-}
-
-bool manifest_is_empty(struct manifest *m)
-{
-        manifest_begin(m);
-        bool any = manifest_query_number(m, manifest_prepare(m, SQL_ROW_EXISTS, ""));
-
-        return manifest_commit(m) == 0 && !any;
 }
 
 void manifest_set_bulk_load(struct manifest *m, bool begins)
@@ -479,7 +297,7 @@ void manifest_begin(struct manifest *m)
 int manifest_commit(struct manifest *m)
 {
         assert(m->in_transaction);
-        int error = m->error ? m->error : execute_sql(m, "COMMIT");
+        int error = execute_sql(m, "COMMIT");
 
         m->in_transaction = false;
         m->error = 0;
@@ -499,4 +317,86 @@ int manifest_sync(struct manifest *m)
             !wal->pMethods)
                 return -EIO;
         return wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY) == SQLITE_OK ? 0 : -EIO;
+}
+
+/* --- Detecting damage, and erasing the manifest for a rebuild --- */
+
+#define NAMED_VALUES_MAX 256
+
+struct named_value {
+        sqlite3_value *name, *value;
+};
+
+bool manifest_is_damaged(void)
+{
+        return atomic_load(&damaged);
+}
+
+void manifest_check_integrity(struct manifest *m)
+{
+        sqlite3_stmt *s = NULL;
+        int code = sqlite3_prepare_v2(m->db, "PRAGMA main.quick_check(1)", -1, &s, NULL);
+
+        if (code == SQLITE_OK)
+                code = sqlite3_step(s);
+        const unsigned char *result = code == SQLITE_ROW ? sqlite3_column_text(s, 0) : NULL;
+        if (code == SQLITE_CORRUPT || code == SQLITE_NOTADB ||
+            (result && strcmp((const char *)result, "ok") != 0))
+                atomic_store(&damaged, true);
+        sqlite3_finalize(s);
+}
+
+/* Reads the manifest's key-value pairs, so that they survive a rebuild. Reads all or none, because the values
+ * that make up the replication position are meaningful only together. */
+static size_t read_named_values(struct manifest *m, struct named_value to[static NAMED_VALUES_MAX])
+{
+        sqlite3_stmt *s = NULL;
+        int code = sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing", -1, &s, NULL);
+        bool copied = code == SQLITE_OK;
+        size_t count = 0;
+
+        for (; copied && count < NAMED_VALUES_MAX && (code = sqlite3_step(s)) == SQLITE_ROW; count++) {
+                to[count].name = sqlite3_value_dup(sqlite3_column_value(s, 0));
+                to[count].value = sqlite3_value_dup(sqlite3_column_value(s, 1));
+                copied = to[count].name && to[count].value;
+        }
+        sqlite3_finalize(s);
+        return code == SQLITE_DONE ? count : 0;
+}
+
+/* Empties the database in place, so that the connections of other threads remain valid. */
+static int erase_database(struct manifest *m)
+{
+        finalize_queries(m);
+        sqlite3_db_config(m->db, SQLITE_DBCONFIG_RESET_DATABASE, 1, NULL);
+        int code = sqlite3_exec(m->db, "VACUUM", NULL, NULL, NULL);
+        sqlite3_db_config(m->db, SQLITE_DBCONFIG_RESET_DATABASE, 0, NULL);
+        return code == SQLITE_OK ? 0 : code == SQLITE_FULL ? -ENOSPC : -EIO;
+}
+
+int manifest_begin_rebuild(struct manifest *m)
+{
+        struct named_value values[NAMED_VALUES_MAX] = {0};
+        size_t count = read_named_values(m, values);
+
+        m->error = 0;
+        int error = erase_database(m);
+        if (!error)
+                error = create_schema(m);
+        if (!error) {
+                atomic_store(&damaged, false);
+                manifest_begin(m);
+        }
+        for (size_t i = 0; i < NAMED_VALUES_MAX; i++) {
+                struct manifest_query *q =
+                        !error && i < count ? QUERY(m, "REPLACE INTO thing VALUES(?, ?)") : NULL;
+                if (q) {
+                        sqlite3_bind_value(q->statement, 1, values[i].name);
+                        sqlite3_bind_value(q->statement, 2, values[i].value);
+                        manifest_step(q);
+                }
+                sqlite3_value_free(values[i].name);
+                sqlite3_value_free(values[i].value);
+        }
+        return error;
 }

@@ -39,6 +39,7 @@ struct manifest_rows {
  * thread starts. */
 void manifest_configure_sqlite(void);
 
+#define auto_row __attribute__((cleanup(manifest_row_destroy))) /* for a row that starts as {0} */
 void manifest_row_destroy(struct manifest_row *r);
 void manifest_rows_free(struct manifest_rows *r);
 
@@ -84,6 +85,7 @@ void manifest_get_children(struct manifest *m, const char *dir, struct manifest_
 /* Gets the row for a name, which may be that of a deleted entry (ITEM_DELETED). Returns false if there is no
  * row. */
 bool manifest_get(struct manifest *m, const char *dir, const char *name, struct manifest_row *ret_row);
+bool manifest_get_path(struct manifest *m, const char *path, struct manifest_row *ret_row);
 /* Gets the first regular file after `dir` and `name`, and sets `dir` to that file's directory. Returns false
  * if there is none. */
 bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH_SIZE], const char *name,
@@ -96,18 +98,35 @@ void manifest_update_stamp(struct manifest *m, const char *dir, const struct man
 void manifest_update_inode(struct manifest *m, const char *dir, const char *name, uint64_t inode,
                            int64_t ctime);
 
-/* A callback for manifest rows. It returns false to stop the iteration. */
-typedef bool manifest_row_fn(void *user, const char *dir, const struct manifest_row *r);
-/* Calls `on_row` for each existing regular file with this content. */
-void manifest_find_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
-                           manifest_row_fn *on_row, void *user);
-void manifest_find_by_inode(struct manifest *m, uint64_t inode, manifest_row_fn *on_row, void *user);
-/* Calls `on_row` at most once, for a regular file that was recorded with this inode and ctime. */
-void manifest_find_by_inode_ctime(struct manifest *m, uint64_t inode, int64_t ctime, manifest_row_fn *on_row,
-                                  void *user);
-/* Calls `on_row` for each name of the hard-linked file `is` that has the same content, owner, mode, mtime and
+/* A query selects rows of the manifest, and is NULL after an error. Pass it at once to one of the following
+ * three. The body of a loop may use the manifest, but not a query of the same kind. */
+struct manifest_query;
+/* Runs the following statement for each row, which is `c.row` in the directory `c.dir`. */
+#define MANIFEST_FOR_EACH(c, rows)                                                                           \
+        for (__attribute__((cleanup(manifest_cursor_close))) struct manifest_cursor c = {.query = (rows)};   \
+             manifest_cursor_next(&(c));)
+/* Gets the first row, or returns false. `ret_row` may be NULL. */
+bool manifest_first(struct manifest_query *query, struct manifest_row *ret_row);
+typedef bool manifest_row_fn(void *user, const char *dir,
+                             const struct manifest_row *r); /* returns false to stop */
+void manifest_visit(struct manifest_query *query, manifest_row_fn *on_row, void *user);
+
+struct manifest_cursor {
+        struct manifest_query *query;
+        char dir[ITEM_PATH_SIZE];
+        struct manifest_row row;
+};
+bool manifest_cursor_next(struct manifest_cursor *c);
+void manifest_cursor_close(struct manifest_cursor *c);
+
+/* Selects each existing regular file with this content. */
+struct manifest_query *manifest_find_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE]);
+struct manifest_query *manifest_find_by_inode(struct manifest *m, uint64_t inode);
+/* Selects at most one regular file that was recorded with this inode and ctime. */
+struct manifest_query *manifest_find_by_inode_ctime(struct manifest *m, uint64_t inode, int64_t ctime);
+/* Selects each name of the hard-linked file `is` that has the same content, owner, mode, mtime and
  * extended attributes. */
-void manifest_find_hard_links(struct manifest *m, const struct item *is, manifest_row_fn *on_row, void *user);
+struct manifest_query *manifest_find_hard_links(struct manifest *m, const struct item *is);
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared);
 /* Updates the content, attributes and ctime in the manifest rows of all hard links to `inode`. The version
  * stamps and `hard_link_id` of the rows stay unchanged. */
@@ -118,14 +137,13 @@ bool manifest_find_other_hard_link(struct manifest *m, uint64_t inode, const cha
 /* Returns true if the manifest lists this inode, under a name other than `dir`/`name`, as the disk image of a
  * running virtual machine. */
 bool manifest_is_active_vm_image(struct manifest *m, uint64_t inode, const char *dir, const char *name);
-/* Calls `on_row` for each disk image of a virtual machine that runs on this node or on the primary
+/* Selects each disk image of a virtual machine that runs on this node or on the primary
  * (ITEM_VM_IMAGE_MARKER). */
-void manifest_for_each_vm_image(struct manifest *m, manifest_row_fn *on_row, void *user);
-/* Calls `on_row` for each entry of the timeline `after.timeline` whose version is higher than
+struct manifest_query *manifest_find_vm_images(struct manifest *m);
+/* Selects each entry of the timeline `after.timeline` whose version is higher than
  * `after.version`, including deleted entries. */
-void manifest_for_each_change(struct manifest *m, struct version_stamp after, manifest_row_fn *on_row,
-                              void *user);
-void manifest_for_each_row(struct manifest *m, manifest_row_fn *on_row, void *user);
+struct manifest_query *manifest_find_changes(struct manifest *m, struct version_stamp after);
+struct manifest_query *manifest_find_all(struct manifest *m);
 /* Calls `on_item` once for each combination of user, group and ACLs. The other members of the item are
  * meaningless. */
 void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, const struct item *is),

@@ -307,9 +307,9 @@ static void send_root_attributes(struct connection *c, bool all)
 static void send_entries(struct connection *c, struct version_stamp after)
 {
         if (after.timeline)
-                manifest_for_each_change(c->manifest, after, send_manifest_entry, c);
+                manifest_visit(manifest_find_changes(c->manifest, after), send_manifest_entry, c);
         else
-                manifest_for_each_row(c->manifest, send_manifest_entry, c);
+                manifest_visit(manifest_find_all(c->manifest), send_manifest_entry, c);
         if (!c->external)
                 manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
 }

@@ -125,11 +125,11 @@ static void list_changes_after_version(struct list_context *l, uint64_t after)
         if (!error) {
                 l->count = 0;
                 manifest_begin(manifest);
-                manifest_for_each_change(
-                        manifest,
-                        (struct version_stamp){.timeline = atomic_load(&m->last_primary_timeline),
-                                               .version = after},
-                        send_unconfirmed_change_row, l);
+                manifest_visit(manifest_find_changes(
+                                       manifest, (struct version_stamp){.timeline = atomic_load(
+                                                                                &m->last_primary_timeline),
+                                                                        .version = after}),
+                               send_unconfirmed_change_row, l);
                 error = manifest_commit(manifest);
                 manifest_close(manifest);
         }

@@ -46,10 +46,11 @@ static bool queue_stale_hard_link_for_scan(void *user, const char *dir, const st
 static void find_hard_links_in_manifest(struct scan *l, const struct stat *st, struct link_search *ret_links)
 {
         *ret_links = (struct link_search){.scan = l, .ctime = item_timespec_ns(&st->st_ctim)};
-        manifest_find_by_inode_ctime(l->manifest, st->st_ino, ret_links->ctime, reuse_unchanged_row,
-                                     ret_links);
+        manifest_visit(manifest_find_by_inode_ctime(l->manifest, st->st_ino, ret_links->ctime),
+                       reuse_unchanged_row, ret_links);
         if (st->st_nlink >= 2 && !ret_links->hard_link_id)
-                manifest_find_by_inode(l->manifest, st->st_ino, reuse_hard_link_id, ret_links);
+                manifest_visit(manifest_find_by_inode(l->manifest, st->st_ino), reuse_hard_link_id,
+                               ret_links);
         if (st->st_nlink < 2)
                 ret_links->hard_link_id = 0;
         else if (!ret_links->hard_link_id)
@@ -77,8 +78,8 @@ enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir
                  * for the next scan (mirror rule M5). This happens only when the file has stopped changing,
                  * and only for the first name that is read. */
                 if (r == CONTENT_OK && *ret_ctime != 0)
-                        manifest_find_by_inode(l->manifest, st->st_ino, queue_stale_hard_link_for_scan,
-                                               &links);
+                        manifest_visit(manifest_find_by_inode(l->manifest, st->st_ino),
+                                       queue_stale_hard_link_for_scan, &links);
         }
         i->hard_link_id = links.hard_link_id;
         return r;

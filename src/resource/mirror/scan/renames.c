@@ -26,7 +26,7 @@ static bool store_first_row(void *user, const char *dir, const struct manifest_r
 static bool find_old_name(struct scan *l, uint64_t inode, uint64_t size, struct old_name_search *f)
 {
         if (l->timeline && !l->after_promotion)
-                manifest_find_by_inode(l->manifest, inode, store_first_row, f);
+                manifest_visit(manifest_find_by_inode(l->manifest, inode), store_first_row, f);
         return f->found && !f->row.item.hard_link_id && f->row.item.size > 0 && f->row.item.size <= size;
 }
 

@@ -626,8 +626,9 @@ static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t co
 
         if (strcmp(mark[0], PATH_SET_INODE_DIR) == 0) {
                 for (size_t i = 0; i < count; i++)
-                        manifest_find_by_inode(l->manifest, strtoull(path_set_entry_name(mark[i]), NULL, 10),
-                                               mark_for_rescan, l);
+                        manifest_visit(manifest_find_by_inode(
+                                               l->manifest, strtoull(path_set_entry_name(mark[i]), NULL, 10)),
+                                       mark_for_rescan, l);
                 return;
         }
         if (scan_is_in_skipped_dir(l, mark[0], verified))

@@ -236,7 +236,7 @@ static bool was_renamed(struct applier *c, const char *path, const struct item *
                 return false;
         const char *name = arrival->path ? item_path_split(arrival->path, dir) : NULL;
         if (is->type == ITEM_FILE) {
-                manifest_find_by_hash(c->manifest, is->hash, check_rename_candidate, &s);
+                manifest_visit(manifest_find_by_hash(c->manifest, is->hash), check_rename_candidate, &s);
         } else if (name && manifest_get(c->manifest, dir, name, &r)) {
                 (void)check_rename_candidate(&s, dir, &r);
                 manifest_row_destroy(&r);
@@ -258,7 +258,7 @@ static void trash_unless_renamed(struct applier *c, int at, const char *file, co
         bool in_use = false;
 
         if (st->st_nlink > 1)
-                manifest_find_by_inode(c->manifest, st->st_ino, set_found_flag, &in_use);
+                manifest_visit(manifest_find_by_inode(c->manifest, st->st_ino), set_found_flag, &in_use);
         if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, inode_key(st->st_ino))))
                 return;
         d->deleted += is->type == ITEM_FILE;

@@ -419,8 +419,8 @@ static uint64_t database_steps(void)
         uint64_t steps = 0;
 
         for (int node = 0; node < 2; node++)
-                for (int i = 0; i < SQL_STATEMENT_COUNT; i++) {
-                        sqlite3_stmt *s = p.node[node].m.manifest->statement[i];
+                for (int i = 0; i < MANIFEST_QUERY_SLOTS; i++) {
+                        sqlite3_stmt *s = p.node[node].m.manifest->query[i].statement;
                         steps += s ? (uint64_t)sqlite3_stmt_status(s, SQLITE_STMTSTATUS_VM_STEP, true) : 0;
                 }
         return steps;

@@ -79,7 +79,7 @@ static void check_links(void)
 
         manifest_begin(m.manifest);
         assert_true(manifest_get(m.manifest, "", "one", &r));
-        manifest_find_hard_links(m.manifest, &r.item, count_row, &names);
+        manifest_visit(manifest_find_hard_links(m.manifest, &r.item), count_row, &names);
         assert_int_equal(names, 2);
         assert_int_equal(manifest_count_links(m.manifest, 77, 77), 2);
         assert_true(scan_is_replacement(m.manifest, &r, 0));
