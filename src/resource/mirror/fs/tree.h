@@ -140,4 +140,5 @@ struct dir_listing {
 /* Lists the directory `dir`, which is open as `fd`. Returns 0 or a negative errno. After an error, the caller
  * must not treat the directory as empty (mirror rule M2). */
 int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing);
+#define auto_listing __attribute__((cleanup(dir_listing_free)))
 void dir_listing_free(struct dir_listing *n);

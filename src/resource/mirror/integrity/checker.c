@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,14 +134,11 @@ static bool matches_manifest_row(const struct mirror_tree *t, int fd, const stru
 
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r)
 {
-        static const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
         auto_close int at = r->ctime != 0 ? tree_open_directory(t, dir) : -ESTALE;
 
         if (at < 0)
                 return at;
-        auto_close int fd = openat(at, r->name, flags | O_NOATIME);
-        if (fd == -1 && errno == EPERM)
-                fd = openat(at, r->name, flags);
+        auto_close int fd = content_open(at, r->name);
         return fd == -1 ? -errno : matches_manifest_row(t, fd, r) ? take_fd(&fd) : -ESTALE;
 }
 

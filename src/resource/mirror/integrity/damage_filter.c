@@ -56,8 +56,8 @@ bool damage_filter_is_unwritten(struct scan *l, int fd, bool linked)
          * not `rescan_paths`, because the changes listed in `rescan_paths` may be older than
          * `changes_since_ms`. */
         file_events_read(l->file_events, l->event_paths);
-        return write_tracker_unwritten_since(file_events_write_tracker(l->file_events), fd,
-                                             since - (linked ? HARD_LINK_MARGIN_MS : WRITE_EVENT_MARGIN_MS));
+        return file_events_unwritten_since(l->file_events, fd,
+                                           since - (linked ? HARD_LINK_MARGIN_MS : WRITE_EVENT_MARGIN_MS));
 }
 
 /* Returns true if the changed content is certainly damage. A program may rewrite a file and restore its

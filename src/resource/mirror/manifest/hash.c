@@ -1,6 +1,8 @@
 /* Implements the content hash with XXH3, and caches intermediate states for files that grow. */
 #include "resource/mirror/manifest/hash.h"
 
+#include "base/array.h"
+
 #include <endian.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -24,8 +26,8 @@ struct saved_hash_state {
 
 struct hasher {
         XXH3_state_t *state;
-        struct saved_hash_state *saved; /* array of SAVED_STATES_MAX states, or NULL */
-        size_t saved_count;
+        struct saved_hash_state *saved;
+        size_t saved_count, saved_capacity;
         uint64_t clock;
         uint8_t secret[192]; /* `state` points to this secret */
 };
@@ -99,11 +101,9 @@ static struct saved_hash_state *find_saved_state(const struct hasher *h, const u
 /* Returns an unused cache slot, or else the oldest one. Returns NULL if out of memory. */
 static struct saved_hash_state *get_hash_state_cache_slot(struct hasher *h)
 {
-        if (!h->saved)
-                h->saved = calloc(SAVED_STATES_MAX, sizeof(*h->saved));
-        if (!h->saved)
-                return NULL;
         if (h->saved_count < SAVED_STATES_MAX) {
+                if (!ARRAY_RESERVE(h->saved, h->saved_capacity, h->saved_count + 1))
+                        return NULL;
                 h->saved[h->saved_count].state = XXH3_createState();
                 return h->saved[h->saved_count].state ? &h->saved[h->saved_count++] : NULL;
         }

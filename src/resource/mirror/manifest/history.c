@@ -82,12 +82,6 @@ static void inherit_lost_file_versions(struct manifest *m)
         manifest_content_prune(m, CONTENT_MISSING_ON_PRIMARY, INT64_MAX);
 }
 
-static bool mark_path_version_as_lost(void *user, const char *dir, const struct manifest_row *r)
-{
-        name_history_mark_version_lost(user, dir, r);
-        return true;
-}
-
 /* Records the disk images of running virtual machines as lost, so that other nodes keep their copies (mirror
  * rule M9). This node no longer has the content that was last replicated, because the virtual machine has
  * written to the image since then, and a power failure may have lost those writes. Every file that a former
@@ -97,13 +91,13 @@ static void mark_skipped_files_missing(struct mirror *m, const struct timelines 
 {
         struct scan l = {.hash = m->hash, .manifest = m->manifest};
 
-        manifest_visit(manifest_find_vm_images(m->manifest), mark_path_version_as_lost, &l);
-        for (size_t i = 0; i < mine->count; i++)
-                manifest_visit(
-                        manifest_find_changes(m->manifest,
-                                              (struct version_stamp){.timeline = mine->entries[i].timeline,
-                                                                     .version = VERSION_SKIPPED - 1}),
-                        mark_path_version_as_lost, &l);
+        MANIFEST_FOR_EACH (c, manifest_find_vm_images(m->manifest))
+                name_history_mark_version_lost(&l, c.dir, &c.row);
+        for (size_t i = 0; i < mine->count; i++) {
+                struct version_stamp after = {mine->entries[i].timeline, VERSION_SKIPPED - 1};
+                MANIFEST_FOR_EACH (c, manifest_find_changes(m->manifest, after))
+                        name_history_mark_version_lost(&l, c.dir, &c.row);
+        }
 }
 
 static bool has_rebooted(struct manifest *m)
@@ -131,12 +125,6 @@ static struct version_stamp add_timeline_to_history(struct manifest *m, uint64_t
         return end;
 }
 
-struct reboot_verification {
-        struct scan scan;
-        uint64_t lost;
-        char first_lost_path[ITEM_PATH_SIZE];
-};
-
 /* Returns true if the file has survived a reboot. It must still have the content recorded in the manifest row
  * `r`, or must have been modified later and be at least as large. */
 static bool is_file_intact_after_reboot(struct scan *l, int fd, const struct manifest_row *r)
@@ -155,36 +143,27 @@ static bool is_file_intact_after_reboot(struct scan *l, int fd, const struct man
         return item_timespec_ns(&st.st_mtim) > r->item.mtime || content_starts_with(l, fd, r->name, &r->item);
 }
 
-static bool verify_file_after_reboot(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct reboot_verification *v = user;
-
-        if (r->item.type == ITEM_DELETED || r->item.type == ITEM_SKIPPED || r->missing)
-                return true;
-        int fd = tree_open_directory(v->scan.tree, dir);
-        if (!is_file_intact_after_reboot(&v->scan, fd, r) && !snapshot_is_database_intact(&v->scan, fd, r) &&
-            v->lost++ == 0)
-                (void)item_path_join(dir, r->name, v->first_lost_path);
-        if (fd >= 0)
-                close(fd);
-        return true;
-}
-
 static void verify_unsynced_files(struct mirror *m, uint64_t line)
 {
-        struct reboot_verification v = {.scan = {.tree = &m->tree, .hash = m->hash}};
-        uint64_t synced = manifest_get_number(m->manifest, "synced");
+        struct scan l = {.tree = &m->tree, .hash = m->hash};
+        uint64_t synced = manifest_get_number(m->manifest, "synced"), lost = 0;
+        char first_lost_path[ITEM_PATH_SIZE] = "";
 
-        manifest_visit(manifest_find_changes(m->manifest,
-                                             (struct version_stamp){.timeline = line, .version = synced}),
-                       verify_file_after_reboot, &v);
-        if (v.lost == 0) {
+        MANIFEST_FOR_EACH (c, manifest_find_changes(m->manifest, (struct version_stamp){line, synced})) {
+                if (c.row.item.type == ITEM_DELETED || c.row.item.type == ITEM_SKIPPED || c.row.missing)
+                        continue;
+                auto_close int fd = tree_open_directory(&m->tree, c.dir);
+                if (!is_file_intact_after_reboot(&l, fd, &c.row) &&
+                    !snapshot_is_database_intact(&l, fd, &c.row) && lost++ == 0)
+                        (void)item_path_join(c.dir, c.row.name, first_lost_path);
+        }
+        if (lost == 0) {
                 manifest_set_number(m->manifest, "synced", manifest_get_number(m->manifest, "version"));
                 return;
         }
         log_warning(
                 "%s: %llu files are missing or incomplete (for example, %s), because they were not flushed to disk before this machine rebooted. As the next primary, haven prefers a node that still has these files",
-                m->tree.path, (unsigned long long)v.lost, text_sanitize(v.first_lost_path));
+                m->tree.path, (unsigned long long)lost, text_sanitize(first_lost_path));
         if (manifest_get_number(m->manifest, "shared") > synced)
                 manifest_set_number(m->manifest, "damaged", line);
 }
@@ -322,38 +301,26 @@ void history_close_timeline(struct mirror *m, struct timelines *ret_mine)
         close_previous_timeline(m, false, ret_mine);
 }
 
-struct fork_search {
-        const struct timelines *theirs;
-        bool found;
-};
-
-static bool find_change_of_fork(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct fork_search *s = user;
-
-        s->found |= !timelines_may_include(s->theirs, r->stamp.timeline);
-        return !s->found;
-}
-
 bool history_keeps_fork(struct mirror *m, const struct timelines *theirs, uint64_t line)
 {
         struct manifest *k = m->manifest;
-        struct fork_search s = {.theirs = theirs, .found = m->fork.timeline == line};
-        bool strict = manifest_get_number(k, "strict");
+        bool strict = manifest_get_number(k, "strict"), found = false;
 
         if (!atomic_load(&m->keep_fork) ||
             !timelines_is_fork(theirs, line, manifest_get_number(k, "seen"), strict))
                 return false;
-        if (s.found)
+        if (m->fork.timeline == line)
                 return true;
         /* The version of the timeline does not tell, because a power failure can have reverted the manifest.
          * The scan has then recorded the later files as local changes. */
         manifest_begin(k);
-        manifest_visit(manifest_find_all(k), find_change_of_fork, &s);
-        if (s.found)
+        MANIFEST_FOR_EACH (c, manifest_find_all(k))
+                if ((found = !timelines_may_include(theirs, c.row.stamp.timeline)))
+                        break;
+        if (found)
                 manifest_set_number(k, "strict", 1);
         bool failed = manifest_commit(k) < 0 || manifest_sync(k) < 0;
-        return s.found || failed;
+        return found || failed;
 }
 
 int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,

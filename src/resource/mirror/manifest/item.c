@@ -49,7 +49,7 @@ bool item_equal(const struct item *a, const struct item *b)
 
 int64_t item_timespec_ns(const struct timespec *t)
 {
-        return t->tv_sec * 1000000000LL + t->tv_nsec;
+        return t->tv_sec * NS_PER_SECOND + t->tv_nsec;
 }
 
 void item_encode(struct writer *w, const struct item *i)
@@ -78,23 +78,16 @@ void item_decode(struct reader *r, struct item *ret_item)
         i.hard_link_id = reader_get_u64(r);
         const uint8_t *hash = reader_get_bytes(r, MIRROR_HASH_SIZE);
         i.extra_size = reader_get_u16(r);
-        const uint8_t *extra = reader_get_bytes(r, i.extra_size);
+        i.extra = (uint8_t *)reader_get_bytes(r, i.extra_size);
 
         r->failed |= i.type >= ITEM_TYPE_COUNT || i.mode > 07777 || i.size > INT64_MAX ||
                      i.extra_size > ITEM_EXTRA_MAX ||
                      (i.type == ITEM_SYMLINK && (i.extra_size == 0 || i.extra_size >= PATH_MAX));
-        if (!r->failed && i.extra_size > 0) {
-                i.extra = malloc(i.extra_size);
-                r->failed = !i.extra;
-        }
-        if (r->failed) {
+        r->failed = r->failed || item_copy(&i, ret_item) < 0;
+        if (r->failed)
                 *ret_item = (struct item){0};
-                return;
-        }
-        memcpy(i.hash, hash, MIRROR_HASH_SIZE);
-        if (i.extra_size > 0)
-                memcpy(i.extra, extra, i.extra_size);
-        *ret_item = i;
+        else
+                memcpy(ret_item->hash, hash, MIRROR_HASH_SIZE);
 }
 
 static bool is_valid_name(const char *text, size_t n)

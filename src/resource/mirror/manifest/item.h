@@ -56,6 +56,7 @@ int item_copy(const struct item *from, struct item *ret_item);
 bool item_equal(const struct item *a, const struct item *b);
 /* Returns true if the items have the same type, size and hash, regardless of their attributes. */
 bool item_same_content(const struct item *a, const struct item *b);
+#define NS_PER_SECOND 1000000000LL
 int64_t item_timespec_ns(const struct timespec *t);
 
 void item_encode(struct writer *w, const struct item *i);

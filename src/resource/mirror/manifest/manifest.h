@@ -41,6 +41,7 @@ void manifest_configure_sqlite(void);
 
 #define auto_row __attribute__((cleanup(manifest_row_destroy))) /* for a row that starts as {0} */
 void manifest_row_destroy(struct manifest_row *r);
+#define auto_rows __attribute__((cleanup(manifest_rows_free)))
 void manifest_rows_free(struct manifest_rows *r);
 
 /* Opens a connection to the manifest's SQLite database. With `write`, a damaged manifest is deleted and

@@ -12,8 +12,8 @@
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/problems.h"
 #include "resource/mirror/scan/exclude.h"
+#include "resource/mirror/scan/name_history.h"
 #include "resource/mirror/scan/pattern.h"
-#include "resource/mirror/scan/renames.h"
 #include "resource/mirror/scan/skip.h"
 
 #include <errno.h>

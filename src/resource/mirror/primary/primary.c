@@ -9,7 +9,7 @@
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/primary/requests.h"
 #include "resource/mirror/primary/upload.h"
-#include "resource/mirror/scan/growing_files.h"
+#include "resource/mirror/scan/content.h"
 #include "resource/mirror/snapshot/scan.h"
 #include "resource/mirror/snapshot/snapshot.h"
 

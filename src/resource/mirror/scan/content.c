@@ -10,7 +10,6 @@
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/detect.h"
-#include "resource/mirror/scan/growing_files.h"
 #include "resource/mirror/snapshot/scan.h"
 
 #include <errno.h>
@@ -98,7 +97,7 @@ static int hash_range(struct scan *l, int fd, uint64_t at, uint64_t size, uint64
                         hash_add_zeros(l->hash, hole);
                         at += hole;
                 }
-                if (l->stop && atomic_load(l->stop))
+                if (scan_is_stopped(l))
                         return -ECANCELED;
         }
         *ret_end = at;
@@ -206,10 +205,9 @@ static enum content_result read_stable_file(struct scan *l, int fd, uint64_t see
                 return CONTENT_ERROR;
         if (before.st_ino != seen)
                 return CONTENT_DEFERRED;
-        enum writer_state writer =
-                /* Check for writers only after the stat. A write() that began before the stat has then either
-                 * finished, or its process still has the file open and is detected. */
-                detect_writer(fd);
+        /* Check for writers only after the stat. A write() that began before the stat has then either
+ * finished, or its process still has the file open and is detected. */
+        enum writer_state writer = detect_writer(fd);
         if (is_recently_changed(item_timespec_ns(&before.st_ctim)) &&
             (writer != WRITER_NONE || !has_fine_timestamps))
                 return CONTENT_DEFERRED;
@@ -258,29 +256,35 @@ static bool read_appended_file(struct scan *l, int fd, const char *dir, const ch
         return true;
 }
 
+int content_open(int at, const char *name)
+{
+        int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, fd = openat(at, name, flags | O_NOATIME);
+
+        /* O_NOATIME is refused for another user's file unless this process is root. */
+        return fd == -1 && errno == EPERM ? openat(at, name, flags) : fd;
+}
+
 void content_readahead(int fd, const char *name)
 {
         struct stat st;
 
         if (fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG(st.st_mode) || st.st_size == 0)
                 return;
-        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
-        if (file == -1)
-                return;
-        (void)posix_fadvise(file, 0, READAHEAD_BYTES, POSIX_FADV_WILLNEED);
+        auto_close int file = content_open(fd, name);
+        if (file != -1)
+                (void)posix_fadvise(file, 0, READAHEAD_BYTES, POSIX_FADV_WILLNEED);
 }
 
 bool content_starts_with(struct scan *l, int fd, const char *name, const struct item *with)
 {
-        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        auto_close int file = tree_open_entry(fd, name);
         uint8_t hash[MIRROR_HASH_SIZE];
-        uint64_t n = 0;
 
-        return file != -1 && hash_file(l, file, with->size, hash, &n) == 0 && n == with->size &&
+        return file >= 0 && content_hash(l, file, with->size, hash) == 0 &&
                memcmp(hash, with->hash, MIRROR_HASH_SIZE) == 0;
 }
 
-static enum content_result report_read_error(struct scan *l, const char *dir, const char *name)
+enum content_result content_report_error(struct scan *l, const char *dir, const char *name)
 {
         text_format(l->error_text, sizeof(l->error_text), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "",
                     name, strerror(errno));
@@ -319,7 +323,7 @@ enum content_result content_read_without_snapshot(struct scan *l, int file, cons
         else if (r == CONTENT_OK)
                 busy_files_remove(l->busy_files, dir, name);
         else if (r == CONTENT_DEFERRED && busy_files_record_deferral(l->busy_files, dir, name, now, 0) &&
-                 !(l->stop && atomic_load(l->stop)))
+                 !scan_is_stopped(l))
                 r = read_busy_file(l, file, dir, name, ret_item, ret_ctime);
         return r;
 }
@@ -327,14 +331,11 @@ enum content_result content_read_without_snapshot(struct scan *l, int file, cons
 enum content_result content_read_file(struct scan *l, int fd, const char *dir, const char *name,
                                       uint64_t seen, struct item *ret_item, int64_t *ret_ctime)
 {
-        auto_close int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        auto_close int file = content_open(fd, name);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
-        /* O_NOATIME is refused for another user's file unless this process is root. */
-        if (file == -1 && errno == EPERM)
-                file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         if (file == -1)
-                return errno == ENOENT || errno == ELOOP ? CONTENT_GONE : report_read_error(l, dir, name);
+                return errno == ENOENT || errno == ELOOP ? CONTENT_GONE : content_report_error(l, dir, name);
         /* Only the primary skips the disk image of a running virtual machine. A replica reads the image, so
          * that local writes to it are detected and replaced by the primary's version. */
         if (l->timeline && detect_active_vm_image(file)) {
@@ -348,7 +349,5 @@ enum content_result content_read_file(struct scan *l, int fd, const char *dir, c
                 r = CONTENT_ERROR;
         if (r == CONTENT_OK && l->timeline)
                 attributes_report_unreplicated_fd(file, dir, name);
-        if (r == CONTENT_ERROR)
-                report_read_error(l, dir, name);
-        return r;
+        return r == CONTENT_ERROR ? content_report_error(l, dir, name) : r;
 }

@@ -31,6 +31,10 @@ bool content_has_writer(int fd);
 /* Adds the bytes from `from` to `to` of the file to `l->hash`. Returns 0 or a negative errno. */
 int content_hash_range(struct scan *l, int fd, uint64_t from, uint64_t to);
 
+/* Opens an entry of `at` for reading, if possible without changing its atime. Returns -1 with errno set. */
+int content_open(int at, const char *name);
+/* Reports that the entry cannot be read, for the reason in errno. Returns CONTENT_ERROR. */
+enum content_result content_report_error(struct scan *l, const char *dir, const char *name);
 /* Starts readahead of the beginning of a file that will be read soon. */
 void content_readahead(int fd, const char *name);
 
@@ -69,3 +73,27 @@ bool reread_get_hash(const struct scan *l, const struct stat *st, uint8_t ret_ha
 int64_t reread_oldest_change(const struct scan *l);
 /* Moves the queue to `l->rescan_paths`. */
 void reread_end(struct scan *l);
+
+/* --- growing_files.c ---
+ *
+ * Lets the primary hash a large file that has grown by reading it once, or by reading only its new part
+ * (mirror rule M25). Only the scanning thread may call these functions. */
+
+/* Computes the hash of the first `st->st_size` bytes. Returns false if the file is small, has changed in
+ * other ways than by appending, or cannot be read. */
+bool growing_files_hash(struct scan *l, int file, const char *dir, const char *name, const struct stat *st,
+                        uint8_t ret_hash[static MIRROR_HASH_SIZE]);
+/* Stops watching for appends to all growing files, and closes their fanotify descriptors. */
+void growing_files_unwatch_all(void);
+
+/* Lets the primary find out whether a file was only appended to, without reading the file (mirror rule M25).
+ *
+ * fanotify reports each process that writes to the file, and each close of a writable descriptor. If no such
+ * descriptor was closed, and each of these processes has the file open only with O_WRONLY and O_APPEND, then
+ * none of the writes has changed earlier content. */
+/* Starts watching writes to the open file with fanotify. Returns a descriptor that the caller must close, or
+ * -1. */
+int append_watch_start(int file);
+/* Returns true if all writes since the previous call, or since append_watch_start(), were appends. Returns
+ * false if that is unknown. */
+bool append_watch_is_append_only(int watch, int file);

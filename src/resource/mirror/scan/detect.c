@@ -2,21 +2,19 @@
 #include "resource/mirror/scan/detect.h"
 
 #include "base/cleanup.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 static bool has_entry(int fd, const char *dir, const char *name, mode_t type)
 {
-        char path[PATH_MAX];
         struct stat st;
 
-        text_format(path, sizeof(path), "%s/%s", dir, name);
-        return fstatat(fd, path, &st, 0) == 0 && (st.st_mode & S_IFMT) == type;
+        return fstatat(fd, PATH_FORMAT("%s/%s", dir, name), &st, 0) == 0 && (st.st_mode & S_IFMT) == type;
 }
 
 /* A file such as PG_VERSION alone proves nothing, because a user might upload a file with that name. The

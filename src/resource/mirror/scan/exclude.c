@@ -34,7 +34,7 @@ bool exclude_matches(const struct exclude_patterns *e, const char *dir, const ch
 bool exclude_matches_descendant(const struct exclude_patterns *e, const struct mirror_tree *t,
                                 const char *dir)
 {
-        struct dir_listing names = {0};
+        auto_listing struct dir_listing names = {0};
         struct stat st;
 
         if (is_empty(e))
@@ -49,7 +49,6 @@ bool exclude_matches_descendant(const struct exclude_patterns *e, const struct m
                         (S_ISDIR(st.st_mode) && item_path_join(dir, names.name[i], below) &&
                          exclude_matches_descendant(e, t, below));
         }
-        dir_listing_free(&names);
         free(below);
         return found;
 }
@@ -60,7 +59,7 @@ static void delete_excluded_rows(const struct exclude_patterns *e, struct manife
                                  char dir[static ITEM_PATH_SIZE])
 {
         size_t length = strlen(dir);
-        struct manifest_rows rows;
+        auto_rows struct manifest_rows rows = {0};
 
         manifest_get_children(m, dir, &rows);
         for (size_t i = 0; i < rows.count; i++) {
@@ -78,7 +77,6 @@ static void delete_excluded_rows(const struct exclude_patterns *e, struct manife
                      exclude_matches(e, dir, r->name, true)))
                         manifest_delete(m, dir, r->name);
         }
-        manifest_rows_free(&rows);
 }
 
 static void read_patterns(struct manifest *m, const char *name, char ret[static MIRROR_EXCLUDE_BYTES_MAX])

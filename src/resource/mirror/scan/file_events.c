@@ -21,6 +21,24 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#define WRITE_TRACKER_SLOTS 4096
+
+struct file_events {
+        int fd;
+        const struct mirror_tree *tree;
+        pid_t ignored_pid;
+        int64_t unknown_until_ms;                   /* writes up to this time are unknown */
+        uint32_t last_write_s[WRITE_TRACKER_SLOTS]; /* time of the last write in seconds, rounded up */
+        char prefix[LONG_PATH_SIZE];                /* the root's path according to the kernel */
+        size_t prefix_size;
+        size_t last_handle_size; /* size of `last_handle`; 0 if no handle is cached */
+        /* file handle of the directory in the previous event */
+        uint8_t last_handle[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        /* path of the directory in `last_handle`, relative to the mirrored directory */
+        char dir[ITEM_PATH_SIZE];
+        bool dir_in_tree; /* the directory in `last_handle` is inside the mirrored directory */
+};
+
 /* --- The times of writes ---
  *
  * Remembers when the kernel last reported a write to a file, so that a scan can prove that a file was not
@@ -28,13 +46,6 @@
  *
  * Files share slots, so the table may report a write that never happened, but it never misses one that the
  * kernel has reported. */
-
-#define WRITE_TRACKER_SLOTS 4096
-
-struct write_tracker {
-        int64_t unknown_until_ms;                   /* writes up to this time are unknown */
-        uint32_t last_write_s[WRITE_TRACKER_SLOTS]; /* time of the last write in seconds, rounded up */
-};
 
 #define HANDLE_OFFSET (sizeof(struct fanotify_event_info_fid) + sizeof(struct file_handle))
 
@@ -48,15 +59,8 @@ static size_t slot_for_handle(const void *handle, size_t size)
         return (hash ^ hash >> 16) % WRITE_TRACKER_SLOTS;
 }
 
-/* Records that events have been lost, or were not collected until now. */
-static void write_tracker_invalidate(struct write_tracker *w)
-{
-        w->unknown_until_ms = mirror_now_ms();
-}
-
 /* Records a fanotify event, given its mask and the information records that follow its header. */
-static void write_tracker_record_event(struct write_tracker *w, uint64_t mask, const char *records,
-                                       size_t size)
+static void record_write(struct file_events *w, uint64_t mask, const char *records, size_t size)
 {
         struct fanotify_event_info_header header;
         uint32_t handle_size;
@@ -75,10 +79,10 @@ static void write_tracker_record_event(struct write_tracker *w, uint64_t mask, c
                 }
         }
         /* The queue has overflowed, or the kernel is older than 5.17 and does not identify the file. */
-        write_tracker_invalidate(w);
+        w->unknown_until_ms = mirror_now_ms();
 }
 
-bool write_tracker_unwritten_since(const struct write_tracker *w, int fd, int64_t since_ms)
+bool file_events_unwritten_since(const struct file_events *w, int fd, int64_t since_ms)
 {
         _Alignas(struct file_handle) char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
         struct file_handle *handle = (struct file_handle *)space;
@@ -104,21 +108,6 @@ bool write_tracker_unwritten_since(const struct write_tracker *w, int fd, int64_
 #define REPORT_FLAGS FAN_REPORT_DFID_NAME
 #endif
 
-struct file_events {
-        int fd, root;
-        const struct mirror_tree *tree;
-        pid_t ignored_pid;
-        struct write_tracker write_tracker;
-        char prefix[LONG_PATH_SIZE]; /* the root's path according to the kernel */
-        size_t prefix_size;
-        size_t last_handle_size; /* size of `last_handle`; 0 if no handle is cached */
-        /* file handle of the directory in the previous event */
-        uint8_t last_handle[sizeof(struct file_handle) + MAX_HANDLE_SZ];
-        /* path of the directory in `last_handle`, relative to the mirrored directory */
-        char dir[ITEM_PATH_SIZE];
-        bool dir_in_tree; /* the directory in `last_handle` is inside the mirrored directory */
-};
-
 /* Makes the kernel suppress events from the work area (.haven), where a replica causes about a dozen events
  * for each file. Kernels before 6.0 cannot do that, so there the events are read and discarded. */
 static void ignore_work_area(const struct file_events *w, const struct mirror_tree *t)
@@ -140,7 +129,6 @@ struct file_events *file_events_new(const struct mirror_tree *t)
         struct file_events *w = calloc(1, sizeof(*w));
         if (!w)
                 return NULL;
-        w->root = t->root;
         w->tree = t;
         w->ignored_pid = getpid();
         w->prefix_size = long_path_from_fd(t->root, 0, w->prefix);
@@ -158,7 +146,7 @@ struct file_events *file_events_new(const struct mirror_tree *t)
                 return NULL;
         }
         ignore_work_area(w, t);
-        write_tracker_invalidate(&w->write_tracker);
+        w->unknown_until_ms = mirror_now_ms();
         return w;
 }
 
@@ -172,11 +160,6 @@ void file_events_free(struct file_events *w)
 void file_events_include_own_changes(struct file_events *w)
 {
         w->ignored_pid = 0;
-}
-
-const struct write_tracker *file_events_write_tracker(const struct file_events *w)
-{
-        return &w->write_tracker;
 }
 
 int file_events_fd(const struct file_events *w)
@@ -205,8 +188,6 @@ bool file_events_wait(const struct file_events *w, span timeout)
  * its timestamps. */
 static void cache_directory(struct file_events *w, const char *path, struct path_set *marks)
 {
-        char above[ITEM_PATH_SIZE];
-
         if (strncmp(path, w->prefix, w->prefix_size) != 0 ||
             (path[w->prefix_size] != '/' && path[w->prefix_size] != '\0'))
                 return; /* The directory is elsewhere on the file system. */
@@ -217,9 +198,7 @@ static void cache_directory(struct file_events *w, const char *path, struct path
                 return;
         text_copy(w->dir, sizeof(w->dir), path);
         w->dir_in_tree = true;
-        const char *name = item_path_split(path, above);
-        if (*name)
-                path_set_add_name(marks, above, name);
+        path_set_add_path(marks, path);
 }
 
 /* Returns true if the handle is that of the previous event's directory, and otherwise remembers it. Writing
@@ -240,7 +219,7 @@ static void resolve_directory_handle(struct file_events *w, struct file_handle *
         char path[LONG_PATH_SIZE];
 
         w->dir_in_tree = false;
-        auto_close int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        auto_close int fd = open_by_handle_at(w->tree->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1) {
                 /* If resources ran out, the event cannot be resolved and is lost, so request a full scan. */
                 marks->needs_full_scan |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
@@ -258,7 +237,7 @@ static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_
 {
         struct stat st;
         auto_close int fd =
-                open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
+                open_by_handle_at(w->tree->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
 
         if (fd == -1)
                 return; /* The file had no other name. */
@@ -327,8 +306,7 @@ void file_events_read(struct file_events *w, struct path_set *marks)
                         memcpy(&e, at, sizeof(e));
                         if (e.event_len < sizeof(e) || e.event_len > (size_t)n)
                                 break;
-                        write_tracker_record_event(&w->write_tracker, e.mask, at + sizeof(e),
-                                                   e.event_len - sizeof(e));
+                        record_write(w, e.mask, at + sizeof(e), e.event_len - sizeof(e));
                         handle_event(w, &e, (struct fanotify_event_info_fid *)(at + sizeof(e)), marks);
                 }
         }

@@ -21,11 +21,8 @@ int file_events_fd(const struct file_events *w);
 int file_events_pending(const struct file_events *w);
 /* Waits at most `timeout`, which must be less than a second. Returns true if events are queued. */
 bool file_events_wait(const struct file_events *w, span timeout);
-/* Returns the table that records when files on this file system were last written. It includes only the
- * events that file_events_read() has read so far. */
-const struct write_tracker *file_events_write_tracker(const struct file_events *w);
 /* Returns true if it is certain that the open file has not been written since `since_ms`
- * (mirror_now_ms()). */
-bool write_tracker_unwritten_since(const struct write_tracker *w, int fd, int64_t since_ms);
+ * (mirror_now_ms()). Only the events that file_events_read() has read so far count. */
+bool file_events_unwritten_since(const struct file_events *w, int fd, int64_t since_ms);
 /* Reads all queued events, and adds the affected paths to `marks`. */
 void file_events_read(struct file_events *w, struct path_set *marks);

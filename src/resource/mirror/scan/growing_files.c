@@ -1,6 +1,6 @@
 /* Hashes growing files, such as logs, on the primary without rereading their old part where possible (mirror
  * rule M25). */
-#include "resource/mirror/scan/growing_files.h"
+#include "resource/mirror/scan/content.h"
 
 #include "base/cleanup.h"
 #include "base/directory.h"
@@ -8,7 +8,6 @@
 #include "base/path.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/mirror.h"
-#include "resource/mirror/scan/content.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -274,13 +273,11 @@ bool growing_files_hash(struct scan *l, int file, const char *dir, const char *n
                         uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
         uint64_t size = (uint64_t)st->st_size;
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
         if (!l->timeline || size < FILE_SIZE_MIN || st->st_nlink != 1 ||
             !manifest_get(l->manifest, dir, name, &old))
                 return false;
-        bool read = old.item.type == ITEM_FILE && old.inode == st->st_ino && old.item.size < size &&
-                    old.item.size >= size / 2 && hash_grown_file(l, file, st, dir, &old, ret_hash);
-        manifest_row_destroy(&old);
-        return read;
+        return old.item.type == ITEM_FILE && old.inode == st->st_ino && old.item.size < size &&
+               old.item.size >= size / 2 && hash_grown_file(l, file, st, dir, &old, ret_hash);
 }

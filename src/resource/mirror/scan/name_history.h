@@ -1,7 +1,7 @@
-/* Tracks the former names of files (mirror rule M9). Scans call these functions within a transaction. */
+/* Tracks the present and former names of files (mirror rules M5, M9). Scans call this within a transaction. */
 #pragma once
 
-#include "resource/mirror/scan/scan.h"
+#include "resource/mirror/scan/content.h"
 
 /* Records that this node has lost the content of the file `r`. Nodes that have an older version of the file
  * then keep it, whether it is under the file's current name or a former one. */
@@ -13,3 +13,23 @@ void name_history_record_new_name(struct scan *l, const char *dir, const struct 
 /* Records that the file `r` has disappeared from its path on the primary, because it was deleted or
  * renamed. */
 void name_history_record_unlink(struct scan *l, const char *dir, const struct manifest_row *r);
+
+/* Works like content_read_file(), but takes the content hash from another name of the file if possible, and
+ * sets `i->hard_link_id`. */
+enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir, const char *name,
+                                         const struct stat *st, struct item *i, int64_t *ret_ctime);
+
+/* --- Renames ---
+ *
+ * Lets the primary announce the deletion of a renamed file's old name together with its new name. A replica
+ * can then reuse its own file instead of fetching the content again (mirror rule M26). */
+
+/* Checks whether the file of `r`, which has just appeared at its name, is in the manifest under another name.
+ * If so, may set `l->found_rename` and lower `r->content_version`. To be called before `r` is recorded. */
+void scan_detect_rename(struct scan *l, struct manifest_row *r);
+/* Called when the content of `old` is replaced by `new`, or deleted (`new` is NULL). Updates the manifest's
+ * list CONTENT_REPLACED_NOT_APPENDED, from which scan_is_replacement() learns that a file was replaced. */
+void scan_record_replacement(struct scan *l, const struct manifest_row *old, const struct manifest_row *new);
+/* Returns true if the file is a new inode that has replaced another after the version `since`. A replica must
+ * then replace its file too, instead of changing it in place. */
+bool scan_is_replacement(struct manifest *m, const struct manifest_row *r, uint64_t since);

@@ -1,7 +1,9 @@
 /* Implements the set of paths to scan as a growing array, which falls back to a full scan when it is full. */
 #include "resource/mirror/scan/path_set.h"
 
+#include "base/array.h"
 #include "base/text.h"
+#include "resource/mirror/manifest/item.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -49,15 +51,9 @@ static bool ensure_capacity(struct path_set *m)
         if (m->count < m->capacity)
                 return true;
         path_set_sort(m);
-        if (m->count < m->capacity / 2)
-                return true;
-        size_t capacity = m->capacity ? 2 * m->capacity : 64;
-        char **more = capacity <= PATHS_MAX ? realloc(m->dir, capacity * sizeof(*more)) : NULL;
-        if (!more)
-                return m->count < m->capacity;
-        m->dir = more;
-        m->capacity = capacity;
-        return true;
+        if (m->count >= m->capacity / 2 && m->capacity < PATHS_MAX)
+                (void)ARRAY_RESERVE(m->dir, m->capacity, m->capacity + 64);
+        return m->count < m->capacity;
 }
 
 void path_set_add_name(struct path_set *m, const char *dir, const char *name)
@@ -81,6 +77,14 @@ void path_set_add_dir(struct path_set *m, const char *dir)
         path_set_add_name(m, dir, "");
 }
 
+void path_set_add_path(struct path_set *m, const char *path)
+{
+        char dir[ITEM_PATH_SIZE];
+
+        if (path[0])
+                path_set_add_name(m, dir, item_path_split(path, dir));
+}
+
 void path_set_add_inode(struct path_set *m, uint64_t inode)
 {
         char name[24];
@@ -95,6 +99,11 @@ void path_set_move(struct path_set *from, struct path_set *to)
                 path_set_add_name(to, from->dir[i], path_set_entry_name(from->dir[i]));
         to->needs_full_scan |= from->needs_full_scan;
         path_set_clear(from);
+}
+
+char *path_set_pop(struct path_set *m)
+{
+        return m->count > 0 ? m->dir[--m->count] : NULL;
 }
 
 void path_set_clear(struct path_set *m)

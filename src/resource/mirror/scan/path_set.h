@@ -14,6 +14,8 @@ struct path_set {
 
 void path_set_add_dir(struct path_set *m, const char *dir);
 void path_set_add_name(struct path_set *m, const char *dir, const char *name);
+/* Adds the entry that `path` has in its parent directory. The root has none. */
+void path_set_add_path(struct path_set *m, const char *path);
 /* A special directory name in a path set. An entry with this directory has an inode number as its name, and
  * stands for all hard links of that inode. Real directories are relative paths, so none begins with a
  * slash. */
@@ -26,5 +28,8 @@ const char *path_set_entry_name(const char *dir);
 void path_set_sort(struct path_set *m);
 /* Moves all paths from `from` to `to`. */
 void path_set_move(struct path_set *from, struct path_set *to);
+/* Removes and returns the last entry, which the caller must free. Returns NULL if there is none. */
+char *path_set_pop(struct path_set *m);
+#define auto_paths __attribute__((cleanup(path_set_clear)))
 void path_set_clear(struct path_set *m);
 bool path_set_has_entries(const struct path_set *m);

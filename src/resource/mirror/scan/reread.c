@@ -115,19 +115,13 @@ static bool hash_slice(struct scan *l, int fd, const struct manifest_row *old)
 static bool prepare_current(struct scan *l)
 {
         const char *dir = l->reread.current, *name = path_set_entry_name(dir);
-        struct manifest_row old;
-        bool ready = true;
+        auto_row struct manifest_row old = {0};
 
-        if (l->has_waiters || !manifest_get(l->manifest, dir, name, &old))
+        if (l->has_waiters || !manifest_get(l->manifest, dir, name, &old) || old.item.size <= FILE_COST_BYTES)
                 return true;
-        if (old.item.size > FILE_COST_BYTES) {
-                auto_close int at = tree_open_directory(l->tree, dir);
-                auto_close int fd =
-                        openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
-                ready = fd == -1 || hash_slice(l, fd, &old);
-        }
-        manifest_row_destroy(&old);
-        return ready;
+        auto_close int at = tree_open_directory(l->tree, dir);
+        auto_close int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        return fd == -1 || hash_slice(l, fd, &old);
 }
 
 char *reread_next(struct scan *l)
@@ -135,9 +129,8 @@ char *reread_next(struct scan *l)
         struct reread_queue *q = &l->reread;
 
         if (q->is_due || !q->current) {
-                struct path_set *from = q->files.count > 0 ? &q->files : &q->dirs;
                 free(q->current);
-                q->current = from->count > 0 ? from->dir[--from->count] : NULL;
+                q->current = path_set_pop(q->files.count > 0 ? &q->files : &q->dirs);
                 q->progress = (struct reread_progress){0};
         }
         q->is_due = q->current && (l->has_waiters || q->spent < SCAN_BUDGET_BYTES) && prepare_current(l);

@@ -6,14 +6,13 @@
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/fs/tree.h"
 #include "resource/mirror/integrity/damage_filter.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"
-#include "resource/mirror/scan/hard_links.h"
 #include "resource/mirror/scan/name_history.h"
-#include "resource/mirror/scan/renames.h"
 #include "resource/mirror/scan/skip.h"
 #include "resource/mirror/snapshot/scan.h"
 
@@ -22,16 +21,12 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* ns for which a full scan runs before it lets other work proceed */
 #define FULL_SCAN_TIME_SLICE_NS 50000000LL
 #define READAHEAD_FILES         64 /* number of new files to read ahead; the disk fetches many about as fast as one */
-
-static bool is_stopped(const struct scan *l)
-{
-        return l->stop && atomic_load(l->stop);
-}
 
 /* --- Recording changes --- */
 
@@ -51,12 +46,9 @@ static bool predates_current_timeline(const struct scan *l, const struct manifes
  * appended, and nothing is lost. For example, a log may have grown while no primary was scanning it. */
 static bool starts_with_recorded_content(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        int fd = tree_open_directory(l->tree, dir);
-        bool grown = fd >= 0 && content_starts_with(l, fd, r->name, &r->item);
+        auto_close int fd = tree_open_directory(l->tree, dir);
 
-        if (fd >= 0)
-                close(fd);
-        return grown;
+        return fd >= 0 && content_starts_with(l, fd, r->name, &r->item);
 }
 
 /* Records that the file `r` no longer has the content that the manifest lists. The primary adds the content's
@@ -80,14 +72,6 @@ static void record_vanished_content(struct scan *l, const char *dir, const struc
         }
 }
 
-static bool mark_for_rescan(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct scan *l = user;
-
-        path_set_add_name(&l->rescan_paths, dir, r->name);
-        return true;
-}
-
 /* Records that the file (inode) no longer has this name. */
 static void record_unlink(struct scan *l, const char *dir, const struct manifest_row *r)
 {
@@ -108,7 +92,7 @@ static void record_deletion(struct scan *l, const char *dir, struct manifest_row
 static void delete_rows_below(struct scan *l, const char *dir, const char *name, bool publish)
 {
         char path[ITEM_PATH_SIZE];
-        struct manifest_rows rows;
+        auto_rows struct manifest_rows rows = {0};
 
         if (!item_path_join(dir, name, path))
                 return;
@@ -122,7 +106,6 @@ static void delete_rows_below(struct scan *l, const char *dir, const char *name,
                         delete_rows_below(l, path, rows.row[i].name, false);
                 manifest_delete(l->manifest, path, rows.row[i].name);
         }
-        manifest_rows_free(&rows);
 }
 
 /* Removes the "not replicated" messages about this path from the backlog and the status. Called when the path
@@ -181,9 +164,9 @@ static void handle_vanished_name(struct scan *l, const char *dir, struct manifes
         path_set_add_name(&l->rescan_paths, dir, r->name);
 }
 
-/* Records a new or changed entry in the manifest, and releases `is`. */
+/* Records a new or changed entry in the manifest. */
 static void record_change(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
-                          struct item *is, const struct stat *st, int64_t ctime)
+                          const struct item *is, const struct stat *st, int64_t ctime)
 {
         struct manifest_row r = {.name = (char *)name, .item = *is, .inode = st->st_ino, .ctime = ctime};
 
@@ -212,7 +195,6 @@ static void record_change(struct scan *l, const char *dir, const char *name, con
                         delete_rows_below(l, dir, name, is->type != ITEM_SKIPPED);
         }
         manifest_put(l->manifest, dir, &r);
-        item_destroy(is);
 }
 
 /* --- Scanning one name --- */
@@ -224,34 +206,19 @@ static enum content_result read_symlink_target(int fd, const char *name, struct 
 
         if (n == -1)
                 return errno == ENOENT || errno == EINVAL ? CONTENT_GONE : CONTENT_ERROR;
-        if (n == 0 || n == sizeof(to))
-                return CONTENT_ERROR;
-        i->extra = malloc((size_t)n);
-        if (!i->extra)
-                return CONTENT_ERROR;
-        memcpy(i->extra, to, (size_t)n);
-        i->extra_size = (size_t)n;
-        return CONTENT_OK;
+        struct item link = *i;
+        link.extra = to;
+        link.extra_size = (size_t)n;
+        return n == 0 || n == sizeof(to) || item_copy(&link, i) < 0 ? CONTENT_ERROR : CONTENT_OK;
 }
 
 static enum content_result read_directory_xattrs(int fd, const char *name, struct item *i)
 {
-        int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        auto_close int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
         if (own == -1)
                 return errno == ENOENT || errno == ENOTDIR || errno == ELOOP ? CONTENT_GONE : CONTENT_ERROR;
-        int error = tree_get_xattrs(own, &i->extra, &i->extra_size);
-        close(own);
-        return error ? CONTENT_ERROR : CONTENT_OK;
-}
-
-static void report_unreadable(struct scan *l, const char *dir, const char *name)
-{
-        const char *why = strerror(errno);
-
-        text_format(l->error_text, sizeof(l->error_text), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "",
-                    name, why);
-        backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_FAILED, "cannot be read: %s", why);
+        return tree_get_xattrs(own, &i->extra, &i->extra_size) ? CONTENT_ERROR : CONTENT_OK;
 }
 
 /* Reads the current state of a directory entry into `*ret_item`. The item stays valid as long as the entry's
@@ -294,7 +261,7 @@ static enum content_result read_entry(struct scan *l, int fd, const char *dir, c
                         attributes_report_unreplicated(fd, dir, name);
         }
         if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
-                report_unreadable(l, dir, name);
+                content_report_error(l, dir, name);
         if (r == CONTENT_OK && l->timeline && i.type == ITEM_DIRECTORY)
                 attributes_report_unreplicated(fd, dir, name);
         *ret_item = i;
@@ -329,11 +296,8 @@ static enum content_result read_entry_filtering_damage(struct scan *l, int fd, c
         bool file = ret_item->type == ITEM_FILE;
         if (file)
                 damage_filter_check_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
-        if (!(file && damage_filter_must_delay_change(l, old, st, ret_item)) &&
-            !must_await_full_scan(l, old, st, ret_item))
-                return r;
-        item_destroy(ret_item);
-        return CONTENT_DEFERRED;
+        bool waits = file && damage_filter_must_delay_change(l, old, st, ret_item);
+        return waits || must_await_full_scan(l, old, st, ret_item) ? CONTENT_DEFERRED : CONTENT_OK;
 }
 
 static bool is_unchanged(const struct manifest_row *r, const struct stat *st)
@@ -366,12 +330,6 @@ static bool delete_new_database_on_replicas(struct scan *l, int fd, const char *
         return true;
 }
 
-static void report_stat_error(struct scan *l, const char *dir, const char *name)
-{
-        report_unreadable(l, dir, name);
-        l->errors++;
-}
-
 /* Records that this scan leaves a change of the file for later (mirror rule M20). */
 static void defer_change(struct scan *l, const char *dir, const char *name, enum pending_type kind)
 {
@@ -393,7 +351,7 @@ static bool has_changed(const struct manifest_row *r, const struct stat *st)
 static void recheck_attributes(struct scan *l, int fd, const char *dir, const char *name,
                                const struct manifest_row *old, const struct stat *st)
 {
-        struct item is;
+        auto_item struct item is = {0};
 
         if (l->attributes_reviewed)
                 return;
@@ -421,7 +379,7 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
 {
         char database[ITEM_NAME_SIZE];
         struct stat st;
-        struct item is;
+        auto_item struct item is = {0};
         int64_t ctime;
 
         if (snapshot_handle_sqlite_sidecar(l, fd, dir, name, database)) {
@@ -432,8 +390,9 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         }
         l->files++;
         if (tree_stat(l->tree, fd, name, &st) == -1) {
+                l->errors += errno != ENOENT;
                 if (errno != ENOENT)
-                        report_stat_error(l, dir, name);
+                        content_report_error(l, dir, name);
                 else if (old)
                         handle_vanished_name(l, dir, old);
                 else
@@ -450,13 +409,11 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         if (old && old->item.type == ITEM_SKIPPED && !l->timeline && old->stamp.timeline)
                 return false; /* The primary does not replicate this path. */
         bool covered = !S_ISDIR(st.st_mode) && inner_mounts_contain(l, dir, name, false);
-        if (old && !covered && (is_unchanged(old, &st) || old->missing)) {
-                if (old->missing)
-                        manifest_update_inode(l->manifest, dir, name, old->inode, old->ctime);
-                if (is_unchanged(old, &st)) {
-                        recheck_attributes(l, fd, dir, name, old, &st);
-                        return false;
-                }
+        if (old && !covered && old->missing)
+                manifest_update_inode(l->manifest, dir, name, old->inode, old->ctime);
+        if (old && !covered && is_unchanged(old, &st)) {
+                recheck_attributes(l, fd, dir, name, old, &st);
+                return false;
         }
         /* A continuously written file is not read again during its cooldown (busy_files.h). This applies only
          * while the inode is the same. Another file that was moved to this name must be read, because its
@@ -500,25 +457,19 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, fd, dir, name, old))
                 return false;
         bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &st);
-        if (old && item_equal(&old->item, &is)) {
-                if (ctime != old->ctime || st.st_ino != old->inode)
-                        manifest_update_inode(l->manifest, dir, name, st.st_ino, ctime);
-                item_destroy(&is);
-                return goes_on;
-        }
-        record_change(l, dir, name, old, &is, &st, ctime);
+        if (!old || !item_equal(&old->item, &is))
+                record_change(l, dir, name, old, &is, &st, ctime);
+        else if (ctime != old->ctime || st.st_ino != old->inode)
+                manifest_update_inode(l->manifest, dir, name, st.st_ino, ctime);
         return goes_on;
 }
 
 static bool scan_name(struct scan *l, int fd, const char *dir, const char *name)
 {
-        struct manifest_row old;
-        bool known = manifest_get(l->manifest, dir, name, &old);
-        bool is_new = scan_entry(l, fd, dir, name, known && old.item.type != ITEM_DELETED ? &old : NULL);
+        auto_row struct manifest_row old = {0};
+        bool known = manifest_get(l->manifest, dir, name, &old) && old.item.type != ITEM_DELETED;
 
-        if (known)
-                manifest_row_destroy(&old);
-        return is_new;
+        return scan_entry(l, fd, dir, name, known ? &old : NULL);
 }
 
 /* --- Scanning one directory --- */
@@ -527,7 +478,7 @@ static void handle_directory_error(struct scan *l, const char *dir, int error)
 {
         if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {
                 /* The directory is gone; the scan of its parent records that. */
-                scan_mark_directory_dirty(l, dir);
+                path_set_add_path(&l->rescan_paths, dir);
                 return;
         }
         text_format(l->error_text, sizeof(l->error_text), "%s cannot be read: %s",
@@ -540,33 +491,26 @@ static void handle_directory_error(struct scan *l, const char *dir, int error)
  * all new. */
 static void start_readahead(int fd, const struct dir_listing *n, size_t i)
 {
-        if (i == 0)
-                for (size_t k = 0; k < READAHEAD_FILES && k < n->count; k++)
-                        content_readahead(fd, n->name[k]);
-        if (i + READAHEAD_FILES < n->count)
-                content_readahead(fd, n->name[i + READAHEAD_FILES]);
+        for (size_t k = i == 0 ? 0 : i + READAHEAD_FILES; k <= i + READAHEAD_FILES && k < n->count; k++)
+                content_readahead(fd, n->name[k]);
 }
 
 /* Scans a directory. Adds its new subdirectories to `below`, or all of them if `all` is set. */
 static void scan_directory(struct scan *l, const char *dir, bool all, struct path_set *below)
 {
         char path[ITEM_PATH_SIZE];
-        int fd = tree_open_directory(l->tree, dir);
-        struct dir_listing names = {0};
-        struct manifest_rows rows;
+        auto_close int fd = tree_open_directory(l->tree, dir);
+        auto_listing struct dir_listing names = {0};
+        auto_rows struct manifest_rows rows = {0};
         int error = fd < 0 ? fd : dir_listing_read(fd, dir, &names);
 
         if (error) {
-                if (fd >= 0)
-                        close(fd);
                 handle_directory_error(l, dir, error);
                 return;
         }
         /* If the directory has become a database since this scan began, skip it and rescan its own entry. */
         if (dir[0] && detect_database_directory(fd, ".")) {
-                scan_mark_directory_dirty(l, dir);
-                dir_listing_free(&names);
-                close(fd);
+                path_set_add_path(&l->rescan_paths, dir);
                 return;
         }
         manifest_get_children(l->manifest, dir, &rows);
@@ -587,16 +531,13 @@ static void scan_directory(struct scan *l, const char *dir, bool all, struct pat
                         path_set_add_dir(below, path);
                 i++;
         }
-        manifest_rows_free(&rows);
-        dir_listing_free(&names);
-        close(fd);
 }
 
 /* Scans the `count` names in the array `mark`, which are all in the same directory. */
 static void scan_names(struct scan *l, char *const *mark, size_t count, struct path_set *below)
 {
         const char *dir = mark[0];
-        int fd = tree_open_directory(l->tree, dir);
+        auto_close int fd = tree_open_directory(l->tree, dir);
         char path[ITEM_PATH_SIZE];
 
         if (fd < 0) {
@@ -609,26 +550,26 @@ static void scan_names(struct scan *l, char *const *mark, size_t count, struct p
                     item_path_join(dir, name, path))
                         path_set_add_dir(below, path);
         }
-        close(fd);
 }
 
-/* Removes and returns the last path of the set, which the caller must free. */
-static char *pop_path(struct path_set *m)
+/* Queues all names of the `count` inodes in the array `mark` for the next scan. */
+static void queue_hard_links(struct scan *l, char *const *mark, size_t count)
 {
-        return m->count > 0 ? m->dir[--m->count] : NULL;
+        for (size_t i = 0; i < count; i++) {
+                uint64_t inode = strtoull(path_set_entry_name(mark[i]), NULL, 10);
+                MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, inode))
+                        path_set_add_name(&l->rescan_paths, c.dir, c.row.name);
+        }
 }
 
 /* Scans the `count` path set entries in the array `mark`, which are all for the same directory. */
 static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t count,
                                     char verified[static ITEM_PATH_SIZE])
 {
-        struct path_set below = {0};
+        auto_paths struct path_set below = {0};
 
         if (strcmp(mark[0], PATH_SET_INODE_DIR) == 0) {
-                for (size_t i = 0; i < count; i++)
-                        manifest_visit(manifest_find_by_inode(
-                                               l->manifest, strtoull(path_set_entry_name(mark[i]), NULL, 10)),
-                                       mark_for_rescan, l);
+                queue_hard_links(l, mark, count);
                 return;
         }
         if (scan_is_in_skipped_dir(l, mark[0], verified))
@@ -637,11 +578,10 @@ static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t co
                 scan_names(l, mark, count, &below);
         else
                 scan_directory(l, mark[0], false, &below);
-        for (char *next; (next = pop_path(&below)) != NULL; free(next))
-                if (!is_stopped(l))
+        for (char *next; (next = path_set_pop(&below)) != NULL; free(next))
+                if (!scan_is_stopped(l))
                         scan_directory(l, next, false, &below);
-        l->rescan_paths.needs_full_scan |= below.needs_full_scan || is_stopped(l);
-        path_set_clear(&below);
+        l->rescan_paths.needs_full_scan |= below.needs_full_scan || scan_is_stopped(l);
 }
 
 /* For each file that has lost a hard link, queues the remaining names for the next scan. This is done once
@@ -649,9 +589,7 @@ static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t co
 static void queue_remaining_hard_links(struct scan *l)
 {
         path_set_sort(&l->unlinked_inodes);
-        if (l->unlinked_inodes.count > 0)
-                scan_paths_in_directory(l, l->unlinked_inodes.dir, l->unlinked_inodes.count,
-                                        (char[ITEM_PATH_SIZE]){""});
+        queue_hard_links(l, l->unlinked_inodes.dir, l->unlinked_inodes.count);
         l->rescan_paths.needs_full_scan |= l->unlinked_inodes.needs_full_scan;
         path_set_clear(&l->unlinked_inodes);
 }
@@ -667,8 +605,7 @@ void scan_dirty_paths(struct scan *l, struct path_set *marks)
                 scan_paths_in_directory(l, marks->dir + i, n, verified);
         }
         int64_t since = l->changes_since_ms;
-        if (reread_oldest_change(l) < since)
-                l->changes_since_ms = reread_oldest_change(l);
+        l->changes_since_ms = MIN(since, reread_oldest_change(l));
         for (char *next; (next = reread_next(l));)
                 scan_paths_in_directory(l, &next, 1, verified);
         l->changes_since_ms = since;
@@ -679,7 +616,7 @@ void scan_dirty_paths(struct scan *l, struct path_set *marks)
 
 bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
 {
-        struct path_set left = {0};
+        auto_paths struct path_set left = {0};
         bool whole = true;
 
         if (detect_database_directory(l->tree->root, ".")) {
@@ -703,18 +640,16 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
                 int64_t until = clock_now_ns(CLOCK_MONOTONIC) + FULL_SCAN_TIME_SLICE_NS;
                 manifest_begin(l->manifest);
                 do {
-                        char *dir = pop_path(&left);
+                        auto_free char *dir = path_set_pop(&left);
                         /* The directory may have become a database since this scan began. */
                         if (!scan_is_skipped(l, dir))
                                 scan_directory(l, dir, true, &left);
-                        free(dir);
                 } while (left.count > 0 && clock_now_ns(CLOCK_MONOTONIC) < until);
                 queue_remaining_hard_links(l);
                 upload_save_list(l);
-                whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.needs_full_scan &&
+                whole = manifest_commit(l->manifest) == 0 && !scan_is_stopped(l) && !left.needs_full_scan &&
                         (!between || between(user));
         }
-        path_set_clear(&left);
         if (whole) {
                 backlog_pass_end(BACKLOG_SCAN);
                 backlog_pass_end(BACKLOG_SQLITE_SIDECARS);

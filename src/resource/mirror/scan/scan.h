@@ -9,10 +9,10 @@
 #include "resource/mirror/manifest/manifest.h"
 #include "resource/mirror/scan/busy_files.h"
 #include "resource/mirror/scan/exclude.h"
-#include "resource/mirror/scan/mounts.h"
 #include "resource/mirror/scan/path_set.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
 
 /* The files of which probably only the attributes have changed (reread.c). */
 struct reread_queue {
@@ -28,6 +28,14 @@ struct reread_queue {
                 unsigned starts;
                 uint8_t hash[MIRROR_HASH_SIZE]; /* of the first `hashed` bytes */
         } progress;
+};
+
+/* Tracks the mount points inside a mirrored directory. Mounting causes no file event, and haven-mirror sees
+ * the covered entry through its private mount, so only the mount table shows that a path has changed.
+ * A zeroed struct is the initial state. */
+struct inner_mounts {
+        FILE *table;            /* open only to be notified of changes */
+        struct path_set points; /* the mount points that are not excluded */
 };
 
 struct scan {
@@ -51,10 +59,10 @@ struct scan {
         /* The next two fields are set until the first full scan ends, if replicas are served before that (mirror
          * rule M38). After a restart, links and deletions wait, because earlier changes are still unknown. */
         bool after_restart;
-        int64_t promoted_ns;        /* after a promotion, its time (CLOCK_REALTIME) */
-        bool lost_before_promotion; /* a file was overwritten before that time, without a file event */
-        bool found_rename;          /* a file was found under a new name (mirror rule M26) */
-        bool defer_renames;         /* this scan postpones large renamed files (scan_should_defer_rename()) */
+        int64_t promoted_ns;             /* after a promotion, its time (CLOCK_REALTIME) */
+        bool lost_before_promotion;      /* a file was overwritten before that time, without a file event */
+        bool found_rename;               /* a file was found under a new name (mirror rule M26) */
+        bool defer_renames;              /* this scan postpones large renamed files (should_defer_rename()) */
         struct path_set rescan_paths;    /* the paths that the next scan must examine */
         struct path_set unlinked_inodes; /* during a scan: the inodes that have lost one of several names */
         struct path_set busy_paths; /* the continuously written files, which are scanned again in a second */
@@ -81,9 +89,19 @@ struct scan {
         char skipped_text[TREE_ERROR_SIZE];
 };
 
+static inline bool scan_is_stopped(const struct scan *l)
+{
+        return l->stop && atomic_load(l->stop);
+}
+
 /* Scans the paths in the set `marks` and any new directories below them, and empties `marks`. Must be called
  * between manifest_begin() and manifest_commit(). */
 void scan_dirty_paths(struct scan *l, struct path_set *marks);
 /* Scans the whole tree. `between` may be NULL; it is called periodically outside of a transaction, and
  * returns false to abort the scan. Returns false if the scan did not complete. */
 bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user);
+
+/* Reads the mount table if it has changed. Adds the mount points that have appeared or disappeared to
+ * `marks`, and returns true if there are any. */
+bool inner_mounts_refresh(struct scan *l, struct path_set *marks);
+void inner_mounts_destroy(struct inner_mounts *m);

@@ -2,12 +2,18 @@
 #include "resource/mirror/scan/skip.h"
 
 #include "base/clock.h"
+#include "base/path.h"
+#include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/request/format.h"
 #include "resource/mirror/scan/detect.h"
+#include "resource/mirror/scan/pattern.h"
 
 #include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -82,26 +88,11 @@ size_t scan_describe_omissions(const char *top, enum omission_filter filter, cha
         return s.count;
 }
 
-void scan_mark_directory_dirty(struct scan *l, const char *dir)
-{
-        char above[ITEM_PATH_SIZE];
-        const char *name = item_path_split(dir, above);
-
-        if (dir[0])
-                path_set_add_name(&l->rescan_paths, above, name);
-}
-
 bool scan_is_skipped(const struct scan *l, const char *dir)
 {
-        char above[ITEM_PATH_SIZE];
-        const char *name = item_path_split(dir, above);
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
-        if (!dir[0] || !manifest_get(l->manifest, above, name, &r))
-                return false;
-        bool left = r.item.type == ITEM_SKIPPED;
-        manifest_row_destroy(&r);
-        return left;
+        return dir[0] && manifest_get_path(l->manifest, dir, &r) && r.item.type == ITEM_SKIPPED;
 }
 
 /* Opens the directory `dir`. If `fd` is not negative, it is an open subdirectory of `dir`, and this function
@@ -128,7 +119,7 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
                         fd = open_parent(l, fd, path);
                 if (!skipped && fd >= 0 && detect_database_directory(fd, ".")) {
                         /* Record the database before any of its files can be sent. */
-                        scan_mark_directory_dirty(l, path);
+                        path_set_add_path(&l->rescan_paths, path);
                         skipped = true;
                 }
                 item_path_split(path, above);
@@ -139,8 +130,6 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
 }
 
 /* --- New databases --- */
-
-#define NS_PER_SECOND 1000000000LL
 
 static bool was_created_before(int fd, const char *name, int64_t than)
 {
@@ -158,7 +147,7 @@ static bool count_new_files(struct scan *l, const char *dir, int64_t since, size
 {
         auto_close int fd = tree_open_directory(l->tree, dir);
         char below[ITEM_PATH_SIZE];
-        struct manifest_rows rows;
+        auto_rows struct manifest_rows rows = {0};
         bool all_new = true;
 
         manifest_get_children(l->manifest, dir, &rows);
@@ -172,7 +161,6 @@ static bool count_new_files(struct scan *l, const char *dir, int64_t since, size
                 ++*files;
                 all_new = fd < 0 || !was_created_before(fd, r->name, since);
         }
-        manifest_rows_free(&rows);
         return all_new;
 }
 
@@ -182,4 +170,92 @@ bool scan_has_only_new_files(struct scan *l, const char *dir)
 
         return count_new_files(l, dir, clock_now_ns(CLOCK_REALTIME) - l->new_database_age_ns, &files) &&
                files > 0;
+}
+
+/* --- Mount points --- */
+
+#define MOUNT_TABLE "/proc/self/mountinfo"
+
+static bool is_unexcluded_mount(const struct scan *l, const char *dir, const char *name)
+{
+        char path[ITEM_PATH_SIZE];
+
+        return tree_is_mount(l->tree, dir, name) && item_path_join(dir, name, path) &&
+               !exclude_matches(l->exclude, path, PATTERN_ANY_NAME, false);
+}
+
+static bool is_listed(const struct path_set *points, const char *dir, const char *name)
+{
+        for (size_t i = 0; i < points->count; i++)
+                if (strcmp(path_set_entry_name(points->dir[i]), name) == 0 &&
+                    strcmp(points->dir[i], dir) == 0)
+                        return true;
+        return false;
+}
+
+/* A directory is always examined, because renaming its parent moves a mount without a notification. Files are
+ * too numerous for that. */
+bool inner_mounts_contain(const struct scan *l, const char *dir, const char *name, bool is_directory)
+{
+        return (is_directory || is_listed(&l->mounts.points, dir, name)) && is_unexcluded_mount(l, dir, name);
+}
+
+static bool read_mount_points(const struct scan *l, struct path_set *ret_points)
+{
+        char root[PATH_MAX], dir[ITEM_PATH_SIZE];
+        struct mount_table t;
+
+        if (!realpath(l->tree->path, root) || mount_table_read(MOUNT_TABLE, &t) < 0)
+                return false;
+        size_t n = strlen(root);
+        for (const struct mount_entry *e = t.entry; e < t.entry + t.count; e++) {
+                if (!path_is_within(e->point, root) || !e->point[n] || strlen(e->point) >= PATH_MAX)
+                        continue;
+                const char *name = item_path_split(e->point + n + 1, dir);
+                if (!tree_is_reserved_path(dir, name) && is_unexcluded_mount(l, dir, name))
+                        path_set_add_name(ret_points, dir, name);
+        }
+        mount_table_free(&t);
+        path_set_sort(ret_points);
+        return true;
+}
+
+static bool mark_unlisted(const struct path_set *points, const struct path_set *known, struct path_set *marks)
+{
+        bool any = false;
+
+        for (char **p = points->dir; p && p < points->dir + points->count; p++)
+                if (!is_listed(known, *p, path_set_entry_name(*p))) {
+                        path_set_add_name(marks, *p, path_set_entry_name(*p));
+                        any = true;
+                }
+        return any;
+}
+
+bool inner_mounts_refresh(struct scan *l, struct path_set *marks)
+{
+        struct inner_mounts *m = &l->mounts;
+        struct path_set points = {0};
+
+        if (!m->table)
+                m->table = fopen(MOUNT_TABLE, "re");
+        else if (poll(&(struct pollfd){.fd = fileno(m->table), .events = POLLPRI}, 1, 0) == 0)
+                return false;
+        if (!read_mount_points(l, &points)) {
+                inner_mounts_destroy(m); /* The next call tries again. */
+                return false;
+        }
+        bool changed = mark_unlisted(&points, &m->points, marks);
+        changed |= mark_unlisted(&m->points, &points, marks);
+        path_set_clear(&m->points);
+        m->points = points;
+        return changed;
+}
+
+void inner_mounts_destroy(struct inner_mounts *m)
+{
+        if (m->table)
+                fclose(m->table);
+        path_set_clear(&m->points);
+        m->table = NULL;
 }

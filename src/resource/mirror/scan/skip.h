@@ -7,6 +7,8 @@
  * replicated. */
 const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, const char *name,
                              const struct stat *st);
+/* Returns true if the entry is a mount point that the setting `exclude` does not cover. */
+bool inner_mounts_contain(const struct scan *l, const char *dir, const char *name, bool is_directory);
 /* Reports that an entry is not replicated, both in the mirror's status and in the backlog (the list of
  * unreplicated paths). */
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why);
@@ -26,8 +28,6 @@ bool scan_is_skipped(const struct scan *l, const char *dir);
  * That directory's ancestors are not examined again, because repeating the checks would take cubic time in a
  * deep tree. */
 bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[static ITEM_PATH_SIZE]);
-/* Makes the next scan examine the directory's own entry in its parent directory. */
-void scan_mark_directory_dirty(struct scan *l, const char *dir);
 
 /* Recognizes a database directory that has just been created, and whose first files were replicated before a
  * scan could identify it. Returns true if the manifest has files below `dir`, and all of them were created

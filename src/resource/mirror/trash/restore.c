@@ -31,8 +31,6 @@
  * Creates restored files, links and directories on the primary, and guards against users who change the
  * directories at the same time. */
 
-#define NS_PER_SECOND 1000000000LL
-
 /* Returns true if any type of file exists at `path` in the mirrored directory. */
 static bool restore_path_exists(const struct mirror_tree *tree, const char *path)
 {

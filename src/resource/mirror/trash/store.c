@@ -22,7 +22,6 @@
 #include <unistd.h>
 
 #define MINUTE_FORMAT "%Y-%m-%d_%H.%M."
-#define NS_PER_SECOND 1000000000LL
 
 static int open_directory(const struct mirror_tree *tree, bool create)
 {

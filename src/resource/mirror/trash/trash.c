@@ -299,7 +299,6 @@ static bool usage_evict_from_share(struct trash_usage *u, int trash, struct tras
 
 /* --- The trash --- */
 
-#define NS_PER_SECOND            1000000000LL
 #define CHECK_INTERVAL_US        500000
 #define CHECKS_PER_RECORD_EXPIRY 120
 /* interval at which the used space is counted again, because an administrator may remove files from the

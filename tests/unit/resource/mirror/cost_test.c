@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "resource/mirror/manifest/manifest_internal.h"
-#include "resource/mirror/scan/growing_files.h"
+#include "resource/mirror/scan/content.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/integrity/scrub.h"
-#include "resource/mirror/scan/growing_files.h"
+#include "resource/mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>

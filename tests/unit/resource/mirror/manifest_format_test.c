@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "resource/mirror/fs/tree_metadata.h"
-#include "resource/mirror/scan/renames.h"
+#include "resource/mirror/scan/name_history.h"
 
 #include <fcntl.h>
 #include <sqlite3.h>
