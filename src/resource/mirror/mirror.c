@@ -41,25 +41,23 @@ size_t mirror_next_word(const char **at, char *word, size_t size)
 void mirror_stop_role(struct mirror *m)
 {
         atomic_store(&m->stop, true);
-        pthread_mutex_lock(&m->lock);
+        LOCK_SCOPE(&m->lock);
         if (m->replica_socket != -1)
                 shutdown(m->replica_socket, SHUT_RDWR);
-        pthread_mutex_unlock(&m->lock);
 }
 
 void mirror_register_replica_socket(struct mirror *m, int fd)
 {
-        pthread_mutex_lock(&m->lock);
+        LOCK_SCOPE(&m->lock);
         cleanup_close(&m->replica_socket);
         m->replica_socket = fd == -1 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
         if (m->replica_socket != -1 && atomic_load(&m->stop))
                 shutdown(m->replica_socket, SHUT_RDWR);
-        pthread_mutex_unlock(&m->lock);
 }
 
 void mirror_set_primary_links(struct mirror *m, const struct ip *links, size_t count)
 {
-        pthread_mutex_lock(&m->lock);
+        LOCK_SCOPE(&m->lock);
         bool same_first = count > 0 && m->link_count > 0 && ip_equal(&links[0], &m->links[0]), keep = false;
         for (size_t i = 0; i < count; i++) {
                 keep |= (i == 0 || same_first) && ip_equal(&links[i], &m->link_in_use);
@@ -68,17 +66,14 @@ void mirror_set_primary_links(struct mirror *m, const struct ip *links, size_t c
         m->link_count = count;
         if (!keep && count > 0 && m->replica_socket != -1)
                 shutdown(m->replica_socket, SHUT_RDWR);
-        pthread_mutex_unlock(&m->lock);
 }
 
 void mirror_set_fork(struct mirror *m, struct mirror_fork_status fork)
 {
-        pthread_mutex_lock(&m->lock);
-        bool changed = memcmp(&m->fork, &fork, sizeof(fork)) != 0;
-        m->fork = fork;
-        pthread_mutex_unlock(&m->lock);
-        if (changed)
+        LOCK_SCOPE(&m->lock);
+        if (memcmp(&m->fork, &fork, sizeof(fork)) != 0)
                 mirror_wake_main_thread(m);
+        m->fork = fork;
 }
 
 /* Waits briefly for a burst of file events to end. An immediate scan would be useless: with coarse
@@ -126,22 +121,18 @@ void mirror_set_status_text(struct mirror *m, const char *format, ...)
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
         text_trim_partial_utf8(text);
-        pthread_mutex_lock(&m->lock);
-        bool changed = strcmp(m->status.error_text, text) != 0;
-        text_copy(m->status.error_text, sizeof(m->status.error_text), text);
-        pthread_mutex_unlock(&m->lock);
-        if (changed)
+        LOCK_SCOPE(&m->lock);
+        if (strcmp(m->status.error_text, text) != 0)
                 mirror_wake_main_thread(m);
+        text_copy(m->status.error_text, sizeof(m->status.error_text), text);
 }
 
 void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *is)
 {
-        pthread_mutex_lock(&m->lock);
-        bool changed = strcmp(m->status.error_text, is->error_text) != 0 ||
-                       m->status.position.timeline != is->position.timeline;
+        LOCK_SCOPE(&m->lock);
+        if (strcmp(m->status.error_text, is->error_text) != 0 ||
+            m->status.position.timeline != is->position.timeline)
+                mirror_wake_main_thread(m);
         m->status = *is;
         m->status.last_message_ms = mirror_now_ms();
-        pthread_mutex_unlock(&m->lock);
-        if (changed)
-                mirror_wake_main_thread(m);
 }

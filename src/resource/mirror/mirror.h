@@ -8,6 +8,7 @@
 #include "base/net/ip.h"
 #include "resource/mirror/fs/tree.h"
 #include "resource/mirror/ipc.h"
+#include "resource/mirror/lock.h"
 #include "resource/mirror/manifest/hash.h"
 #include "resource/mirror/manifest/manifest.h"
 #include "resource/mirror/primary/server.h"
@@ -16,7 +17,6 @@
 #include "resource/mirror/scan/file_events.h"
 #include "resource/mirror/scan/path_set.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 #define MIRROR_TEXT_SIZE        512

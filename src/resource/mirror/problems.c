@@ -2,8 +2,8 @@
 #include "resource/mirror/problems.h"
 
 #include "base/text.h"
+#include "resource/mirror/lock.h"
 
-#include <pthread.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -33,40 +33,36 @@ void mirror_problem_set(const char *code, const char *format, ...)
         text_trim_partial_utf8(p.cause);
         text_sanitize(p.cause);
         text_copy(p.code, sizeof(p.code), code);
-        pthread_mutex_lock(&active_problems.lock);
+        LOCK_SCOPE(&active_problems.lock);
         size_t i = find_problem(code);
         if (i < MIRROR_PROBLEMS_MAX) {
                 active_problems.problem[i] = p;
                 active_problems.count += i == active_problems.count;
         }
-        pthread_mutex_unlock(&active_problems.lock);
 }
 
 void mirror_problem_clear(const char *code)
 {
-        pthread_mutex_lock(&active_problems.lock);
+        LOCK_SCOPE(&active_problems.lock);
         size_t i = find_problem(code);
         if (i < active_problems.count)
                 active_problems.problem[i] = active_problems.problem[--active_problems.count];
-        pthread_mutex_unlock(&active_problems.lock);
 }
 
 bool mirror_problem_get(const char *code, char *cause, size_t size)
 {
-        pthread_mutex_lock(&active_problems.lock);
+        LOCK_SCOPE(&active_problems.lock);
         size_t i = find_problem(code);
         bool found = i < active_problems.count;
         if (found)
                 text_copy(cause, size, active_problems.problem[i].cause);
-        pthread_mutex_unlock(&active_problems.lock);
         return found;
 }
 
 void mirror_problems_report(struct mirror_status *s)
 {
-        pthread_mutex_lock(&active_problems.lock);
+        LOCK_SCOPE(&active_problems.lock);
         s->problem_count = active_problems.count;
         memcpy(s->problem, active_problems.problem,
                active_problems.count * sizeof(active_problems.problem[0]));
-        pthread_mutex_unlock(&active_problems.lock);
 }

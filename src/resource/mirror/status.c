@@ -17,7 +17,7 @@
 
 /* --- The lag for health checks of the type `check mirror` --- */
 
-_Static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the door reads as many bytes of either");
+_Static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the listener reads the same size for both");
 
 static struct {
         pthread_mutex_t lock;
@@ -44,7 +44,7 @@ static void lag_server_update(const struct mirror_status *s, int64_t heard_ms, b
 {
         int64_t now = mirror_now_ms();
 
-        pthread_mutex_lock(&lag_state.lock);
+        LOCK_SCOPE(&lag_state.lock);
         if (!lag_state.began_ms)
                 lag_state.began_ms = now;
         lag_state.at_ms = now;
@@ -54,17 +54,15 @@ static void lag_server_update(const struct mirror_status *s, int64_t heard_ms, b
                                       .missing_files = s->unfinished,
                                       .behind_ms = s->behind_ms < 0 ? now - lag_state.began_ms : s->behind_ms,
                                       .since_contact_ms = now - (heard_ms ? heard_ms : lag_state.began_ms)};
-        pthread_mutex_unlock(&lag_state.lock);
 }
 
 static struct lag_response get_current_lag(void)
 {
-        pthread_mutex_lock(&lag_state.lock);
+        LOCK_SCOPE(&lag_state.lock);
         struct lag_response l = lag_state.lag;
         int64_t since = mirror_now_ms() - lag_state.at_ms;
         l.behind_ms += since;
         l.since_contact_ms = lag_state.owned ? l.since_contact_ms + since : 0;
-        pthread_mutex_unlock(&lag_state.lock);
         return l;
 }
 
@@ -109,20 +107,6 @@ static int64_t age_ms(int64_t ms)
         return ms ? mirror_now_ms() - ms : -1;
 }
 
-static void add_replica_status(struct mirror_status *s)
-{
-        struct connected_replica r[SERVER_REPLICAS_MAX];
-        size_t n = mirror_server_get_replicas(mirror_main.mirror.server, r);
-
-        for (size_t i = 0; i < n && s->replica_count < ARRAY_SIZE(s->replicas); i++) {
-                struct mirror_replica_status *to = &s->replicas[s->replica_count++];
-                text_copy(to->node, sizeof(to->node), r[i].node);
-                to->unfinished = r[i].unfinished;
-                text_copy(to->progress, sizeof(to->progress), text_sanitize(r[i].progress));
-                to->behind_ms = age_ms(r[i].caught_up_ms);
-        }
-}
-
 /* Reports a connected receiver that has old files. A receiver without an error may lag by the setting `loss`,
  * and may take any time for its first synchronization. */
 static void report_stalled_receiver(const struct connected_replica *r, size_t n)
@@ -141,13 +125,20 @@ static void report_stalled_receiver(const struct connected_replica *r, size_t n)
         mirror_problem_clear("mirror-receiver-stalled");
 }
 
-static void report_receivers(void)
+static void report_replicas(struct mirror_status *s)
 {
         struct connected_replica r[SERVER_REPLICAS_MAX];
         size_t n = mirror_main.running_role == MIRROR_GOAL_PRIMARY
                            ? mirror_server_get_replicas(mirror_main.mirror.server, r)
                            : 0;
 
+        for (size_t i = 0; i < n && s->replica_count < ARRAY_SIZE(s->replicas); i++) {
+                struct mirror_replica_status *to = &s->replicas[s->replica_count++];
+                text_copy(to->node, sizeof(to->node), r[i].node);
+                to->unfinished = r[i].unfinished;
+                text_copy(to->progress, sizeof(to->progress), text_sanitize(r[i].progress));
+                to->behind_ms = age_ms(r[i].caught_up_ms);
+        }
         report_stalled_receiver(r, n);
         for (size_t i = 0; i < n; i++)
                 if (r[i].is_external && r[i].warning[0]) {
@@ -258,10 +249,8 @@ void mirror_send_status(void)
         text_sanitize(s.text); /* File names need not be valid text. */
         text_sanitize(s.lacks);
         text_copy(s.large_files, sizeof(s.large_files), text_sanitize(is.large_files));
-        if (mirror_main.running_role == MIRROR_GOAL_PRIMARY)
-                add_replica_status(&s);
         attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);
-        report_receivers();
+        report_replicas(&s);
         report_omitted_paths();
         report_quarantined_files();
         mirror_problems_report(&s);

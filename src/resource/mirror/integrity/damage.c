@@ -6,13 +6,13 @@
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
+#include "resource/mirror/lock.h"
 #include "resource/mirror/problems.h"
 #include "resource/mirror/request/format.h"
 #include "resource/mirror/scan/content.h"
 
 #include <linux/fs.h>
 #include <linux/magic.h>
-#include <pthread.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,41 +62,33 @@ static bool has_inode_at(size_t i, uint64_t inode)
 /* Gets the first entry whose inode is between `first` and `last`. */
 static bool get_in_range(uint64_t first, uint64_t last, struct damaged_file *ret)
 {
-        pthread_mutex_lock(&damage_list.lock);
+        LOCK_SCOPE(&damage_list.lock);
         const struct entry *e = &damage_list.entry[lower_bound(first)];
         bool found = e < damage_list.entry + damage_list.count && e->inode <= last;
         if (found)
                 memcpy(ret, e->bytes,
                        ENTRY_SIZE_WITHOUT_PATH + strlen(e->bytes + ENTRY_SIZE_WITHOUT_PATH) + 1);
-        pthread_mutex_unlock(&damage_list.lock);
         return found;
 }
 
 bool damage_put(const struct damaged_file *d)
 {
         size_t size = ENTRY_SIZE_WITHOUT_PATH + strlen(d->path) + 1;
-        char *bytes = malloc(size);
 
+        LOCK_SCOPE(&damage_list.lock);
+        size_t i = lower_bound(d->inode);
+        struct entry *e = &damage_list.entry[i];
+        bool known = has_inode_at(i, d->inode);
+        char *bytes = known || damage_list.count < DAMAGE_ENTRIES_MAX ? malloc(size) : NULL;
+        damage_list.generation++;
         if (!bytes)
                 return false;
-        memcpy(bytes, d, size);
-        pthread_mutex_lock(&damage_list.lock);
-        size_t i = lower_bound(d->inode);
-        bool known = has_inode_at(i, d->inode), fits = known || damage_list.count < DAMAGE_ENTRIES_MAX;
-        if (known) {
-                free(damage_list.entry[i].bytes);
-        } else if (fits) {
-                memmove(&damage_list.entry[i + 1], &damage_list.entry[i],
-                        (damage_list.count - i) * sizeof(damage_list.entry[0]));
-                damage_list.count++;
-        }
-        if (fits)
-                damage_list.entry[i] = (struct entry){.inode = d->inode, .bytes = bytes};
+        if (known)
+                free(e->bytes);
         else
-                free(bytes);
-        damage_list.generation++;
-        pthread_mutex_unlock(&damage_list.lock);
-        return fits;
+                memmove(e + 1, e, (damage_list.count++ - i) * sizeof(*e));
+        *e = (struct entry){.inode = d->inode, .bytes = memcpy(bytes, d, size)};
+        return true;
 }
 
 bool damage_get(uint64_t inode, struct damaged_file *ret)
@@ -113,7 +105,7 @@ void damage_remove(uint64_t inode)
 {
         if (damage_list.count == 0)
                 return;
-        pthread_mutex_lock(&damage_list.lock);
+        LOCK_SCOPE(&damage_list.lock);
         size_t i = lower_bound(inode);
         if (has_inode_at(i, inode)) {
                 free(damage_list.entry[i].bytes);
@@ -122,7 +114,6 @@ void damage_remove(uint64_t inode)
                         (damage_list.count - i) * sizeof(damage_list.entry[0]));
                 damage_list.generation++;
         }
-        pthread_mutex_unlock(&damage_list.lock);
 }
 
 void damage_discard_all(const char *tree)
@@ -142,7 +133,7 @@ void damage_set_repair_error(uint64_t inode, const char *why)
         char text[DAMAGE_REASON_SIZE];
 
         text_copy(text, sizeof(text), why);
-        pthread_mutex_lock(&damage_list.lock);
+        LOCK_SCOPE(&damage_list.lock);
         size_t i = lower_bound(inode);
         char *failure = has_inode_at(i, inode)
                                 ? damage_list.entry[i].bytes + offsetof(struct damaged_file, failure)
@@ -151,7 +142,6 @@ void damage_set_repair_error(uint64_t inode, const char *why)
                 text_copy(failure, DAMAGE_REASON_SIZE, text);
                 damage_list.generation++;
         }
-        pthread_mutex_unlock(&damage_list.lock);
 }
 
 size_t damage_count(void)
@@ -224,49 +214,36 @@ void damage_describe(const struct damaged_file *d, char *text, size_t size)
 
 /* --- Reports --- */
 
-struct damage_summary {
-        const char *code;
-        size_t count;
-        char first[2 * DAMAGE_REASON_SIZE];
-};
-
-static void add_to_summary(struct damage_summary *s, const char *path, const char *reason)
+/* Reports either the files that are certainly damaged, or the others, as the problem `code`. */
+static void report_files(const char *code, bool certain)
 {
-        size_t n = strlen(path);
+        char reason[2 * DAMAGE_REASON_SIZE], first[2 * DAMAGE_REASON_SIZE];
+        size_t count = 0;
 
-        if (s->count++ == 0)
-                text_format(s->first, sizeof(s->first), "%s%s %s", n > PATH_DISPLAY_MAX ? "..." : "",
-                            n > PATH_DISPLAY_MAX ? path + n - PATH_DISPLAY_MAX : path, reason);
-}
+        for (struct damaged_file d = {0}; damage_next(d.inode, &d);) {
+                size_t n = strlen(d.path), cut = n > PATH_DISPLAY_MAX ? n - PATH_DISPLAY_MAX : 0;
 
-static void raise_problem(const struct damage_summary *s)
-{
-        if (s->count == 0)
-                mirror_problem_clear(s->code);
-        else if (s->count == 1)
-                mirror_problem_set(s->code, "%s", s->first);
+                if (certain != (d.kind == DAMAGE_CORRUPT || d.kind == DAMAGE_UNREADABLE))
+                        continue;
+                damage_describe(&d, reason, sizeof(reason));
+                backlog_set(BACKLOG_VERIFY, "", d.path, BACKLOG_FAILED, "%s", reason);
+                if (count++ == 0)
+                        text_format(first, sizeof(first), "%s%s %s", cut ? "..." : "", d.path + cut, reason);
+        }
+        if (count == 0)
+                mirror_problem_clear(code);
+        else if (count == 1)
+                mirror_problem_set(code, "%s", first);
         else
-                mirror_problem_set(s->code, "%zu files are affected; for example, %s", s->count, s->first);
+                mirror_problem_set(code, "%zu files are affected; for example, %s", count, first);
 }
 
 void damage_report(void)
 {
-        struct damage_summary damaged = {.code = "mirror-files-damaged"},
-                              different = {.code = "mirror-files-differ"};
-        char reason[2 * DAMAGE_REASON_SIZE];
-        struct damaged_file d = {0};
-
         backlog_pass_begin(BACKLOG_VERIFY);
-        while (damage_next(d.inode, &d)) {
-                damage_describe(&d, reason, sizeof(reason));
-                backlog_set(BACKLOG_VERIFY, "", d.path, BACKLOG_FAILED, "%s", reason);
-                add_to_summary(d.kind == DAMAGE_CORRUPT || d.kind == DAMAGE_UNREADABLE ? &damaged
-                                                                                       : &different,
-                               d.path, reason);
-        }
+        report_files("mirror-files-damaged", true);
+        report_files("mirror-files-differ", false);
         backlog_pass_end(BACKLOG_VERIFY);
-        raise_problem(&damaged);
-        raise_problem(&different);
 }
 
 /* --- The stored form --- */

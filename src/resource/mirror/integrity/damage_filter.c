@@ -21,27 +21,6 @@
 /* replaces WRITE_EVENT_MARGIN_MS for hard-linked files, whose other names are scanned later */
 #define HARD_LINK_MARGIN_MS 60000
 
-struct previous_content {
-        const struct item *current;
-        bool found, published;
-        bool linked;
-        uint8_t hash[MIRROR_HASH_SIZE];
-};
-
-static bool find_previous_content(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct previous_content *p = user;
-
-        p->published = item_same_content(&r->item, p->current);
-        if (!p->published && r->ctime != 0 && r->item.size == p->current->size &&
-            r->item.mtime == p->current->mtime) {
-                p->found = true;
-                p->linked |= r->item.hard_link_id != 0;
-                memcpy(p->hash, r->item.hash, MIRROR_HASH_SIZE);
-        }
-        return !p->published;
-}
-
 bool damage_filter_is_unwritten(struct scan *l, int fd, bool linked)
 {
         const struct busy_file *oldest = busy_files_oldest_pending(l->busy_files);
@@ -75,21 +54,30 @@ static bool is_certain_damage(struct scan *l, int at, const char *name, bool lin
 static bool find_new_damage(struct scan *l, int fd, const char *name, const struct stat *st,
                             const struct item *is, struct damaged_file *ret)
 {
-        struct previous_content p = {.current = is};
+        bool found = false, linked = st->st_nlink > 1;
+        uint8_t previous[MIRROR_HASH_SIZE];
 
         /* Damage cannot be proved without file events. If the mtime equals the ctime, the last change was a
          * write, which explains the new content. */
         if (!l->file_events || is->mtime == item_timespec_ns(&st->st_ctim))
                 return false;
-        manifest_visit(manifest_find_by_inode(l->manifest, st->st_ino), find_previous_content, &p);
-        if (!p.found || p.published || !is_certain_damage(l, fd, name, p.linked || st->st_nlink > 1))
+        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, st->st_ino)) {
+                if (item_same_content(&c.row.item, is))
+                        return false;
+                if (c.row.ctime != 0 && c.row.item.size == is->size && c.row.item.mtime == is->mtime) {
+                        found = true;
+                        linked |= c.row.item.hard_link_id != 0;
+                        memcpy(previous, c.row.item.hash, MIRROR_HASH_SIZE);
+                }
+        }
+        if (!found || !is_certain_damage(l, fd, name, linked))
                 return false;
         *ret = (struct damaged_file){.inode = st->st_ino,
                                      .mtime = is->mtime,
                                      .size = is->size,
                                      .kind = DAMAGE_CORRUPT,
                                      .automatic = true};
-        memcpy(ret->recorded, p.hash, MIRROR_HASH_SIZE);
+        memcpy(ret->recorded, previous, MIRROR_HASH_SIZE);
         memcpy(ret->found, is->hash, MIRROR_HASH_SIZE);
         return true;
 }
@@ -152,48 +140,35 @@ bool damage_filter_check_unreadable(int fd, const char *dir, const char *name, c
         return true;
 }
 
-struct intact_version_search {
-        struct scan *scan;
-        struct damaged_file damage;
-        bool found;
-};
-
-static bool mark_intact_version_as_lost(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct intact_version_search *p = user;
-        struct content_record intact = {.version = p->scan->version};
-        struct manifest_row next = *r;
-
-        if (memcmp(r->item.hash, p->damage.recorded, MIRROR_HASH_SIZE) != 0)
-                return true;
-        p->found = true;
-        memcpy(intact.hash, r->item.hash, MIRROR_HASH_SIZE);
-        manifest_content_add(p->scan->manifest, CONTENT_MISSING, &intact);
-        /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that they keep
-         * the intact version too. */
-        next.stamp.version++;
-        name_history_mark_version_lost(p->scan, dir, &next);
-        return true;
-}
-
 /* Checks whether the new item `is` replaces the recorded content of a damaged file with this inode. `is` is
  * NULL for a deletion. If so, records the intact version as lost on this node, so that the replicas keep
  * their copies (mirror rule M9), and returns true. */
 static bool preserve_intact_version(struct scan *l, uint64_t inode, const struct item *is)
 {
-        struct intact_version_search p = {.scan = l};
+        struct content_record intact = {.version = l->version};
+        struct damaged_file d;
+        bool found = false;
 
-        if (!damage_get(inode, &p.damage) ||
-            (is && memcmp(p.damage.recorded, is->hash, MIRROR_HASH_SIZE) == 0))
+        if (!damage_get(inode, &d) || (is && memcmp(d.recorded, is->hash, MIRROR_HASH_SIZE) == 0))
                 return false;
-        bool logged = manifest_content_get(l->manifest, CONTENT_MISSING, p.damage.recorded,
-                                           &(struct content_record){0});
-        manifest_visit(manifest_find_by_inode(l->manifest, inode), mark_intact_version_as_lost, &p);
-        if (p.found && !logged)
+        bool logged =
+                manifest_content_get(l->manifest, CONTENT_MISSING, d.recorded, &(struct content_record){0});
+        memcpy(intact.hash, d.recorded, MIRROR_HASH_SIZE);
+        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, inode)) {
+                if (memcmp(c.row.item.hash, d.recorded, MIRROR_HASH_SIZE) != 0)
+                        continue;
+                found = true;
+                manifest_content_add(l->manifest, CONTENT_MISSING, &intact);
+                /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that they
+ * keep the intact version too. */
+                c.row.stamp.version++;
+                name_history_mark_version_lost(l, c.dir, &c.row);
+        }
+        if (found && !logged)
                 log_warning(
                         "%s/%s was changed or removed while it was damaged. Any new version might still contain the damage, so the replicas keep their previous versions in quarantine (see 'haven files')",
-                        l->tree->path, text_sanitize(p.damage.path));
-        return p.found;
+                        l->tree->path, text_sanitize(d.path));
+        return found;
 }
 
 bool damage_filter_must_delay_change(struct scan *l, const struct manifest_row *old, const struct stat *st,
@@ -211,40 +186,30 @@ bool damage_filter_must_delay_change(struct scan *l, const struct manifest_row *
         return true;
 }
 
-struct removal_check {
-        char path[ITEM_PATH_SIZE]; /* the file or directory that is gone */
-        bool affected;             /* the damaged file was at or below `path` */
-        bool present;              /* the damaged file still has another name */
-};
-
-static bool check_if_hard_link_removed(void *user, const char *dir, const struct manifest_row *r)
+/* Handles a damaged file whose remaining names were all at or below the path `gone`. */
+static void check_removed_inode(struct scan *l, const char *gone, uint64_t inode)
 {
-        struct removal_check *x = user;
         char path[ITEM_PATH_SIZE];
-        bool gone = item_path_join(dir, r->name, path) && path_is_within(path, x->path);
+        bool affected = false;
 
-        x->affected |= gone;
-        x->present |= !gone && !r->missing;
-        return !x->present;
-}
-
-static void check_removed_inode(struct scan *l, struct removal_check *x, uint64_t inode)
-{
-        x->affected = x->present = false;
-        manifest_visit(manifest_find_by_inode(l->manifest, inode), check_if_hard_link_removed, x);
-        if (x->affected && !x->present && preserve_intact_version(l, inode, NULL) && !l->is_initial)
+        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, inode))
+                if (item_path_join(c.dir, c.row.name, path) && path_is_within(path, gone))
+                        affected = true;
+                else if (!c.row.missing)
+                        return;
+        if (affected && preserve_intact_version(l, inode, NULL) && !l->is_initial)
                 l->needs_new_timeline = true;
 }
 
 void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        struct removal_check x;
+        char path[ITEM_PATH_SIZE];
         struct damaged_file d = {0};
 
-        if (!l->timeline || damage_count() == 0 || !item_path_join(dir, r->name, x.path))
+        if (!l->timeline || damage_count() == 0 || !item_path_join(dir, r->name, path))
                 return;
         if (r->item.type == ITEM_FILE)
-                check_removed_inode(l, &x, r->inode);
+                check_removed_inode(l, path, r->inode);
         while (r->item.type == ITEM_DIRECTORY && damage_next(d.inode, &d))
-                check_removed_inode(l, &x, d.inode);
+                check_removed_inode(l, path, d.inode);
 }

@@ -22,26 +22,14 @@
 #define REPLACEMENT_NAME(inode) PATH_FORMAT("repair-%llu", (unsigned long long)(inode))
 #define FILE_CHANGED_MESSAGE    "the file has changed since it was verified"
 
-struct name_search {
-        const struct damaged_file *damage;
-        struct path_set found;
-};
-
-static bool collect_damaged_file_path(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct name_search *n = user;
-
-        if (!r->missing && memcmp(r->item.hash, n->damage->recorded, MIRROR_HASH_SIZE) == 0)
-                path_set_add_name(&n->found, dir, r->name);
-        return true;
-}
-
 static struct path_set find_damaged_file_paths(struct manifest *m, const struct damaged_file *d)
 {
-        struct name_search n = {.damage = d};
+        struct path_set names = {0};
 
-        manifest_visit(manifest_find_by_inode(m, d->inode), collect_damaged_file_path, &n);
-        return n.found;
+        MANIFEST_FOR_EACH (c, manifest_find_by_inode(m, d->inode))
+                if (!c.row.missing && memcmp(c.row.item.hash, d->recorded, MIRROR_HASH_SIZE) == 0)
+                        path_set_add_name(&names, c.dir, c.row.name);
+        return names;
 }
 
 static int open_replacement(const struct mirror_tree *t, uint64_t inode, int flags)
@@ -52,39 +40,27 @@ static int open_replacement(const struct mirror_tree *t, uint64_t inode, int fla
         return fd == -1 ? -errno : fd;
 }
 
-static void repair_remove_replacement_file(const struct mirror_tree *t, uint64_t inode)
+static void remove_replacement_file(const struct mirror_tree *t, uint64_t inode)
 {
         (void)unlinkat(t->work_fd[WORK_DIR_STAGING], REPLACEMENT_NAME(inode), 0);
 }
 
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d)
 {
-        repair_remove_replacement_file(t, d->inode);
+        remove_replacement_file(t, d->inode);
         return open_replacement(t, d->inode, O_RDWR | O_CREAT | O_EXCL);
 }
 
-/* Returns the reason why the damaged file cannot be replaced now, or NULL. A hard link that is not replaced,
- * or a process that is writing, would continue to use the damaged file. */
-static const char *check_replaceable(const struct applier *c, const char *dir, const struct manifest_row *r,
-                                     size_t names, bool primary, struct stat *ret_stat)
+static int replace_damaged_hard_link(struct applier *c, const char *dir, const char *name, int fd)
 {
-        auto_close int fd = checker_open_file(c->tree, dir, r);
+        auto_row struct manifest_row r = {0};
 
-        if (fd >= 0 && content_has_writer(fd))
-                return "a process has the file open for writing";
-        if (fd < 0 || tree_stat(c->tree, fd, "", ret_stat) == -1 ||
-            item_timespec_ns(&ret_stat->st_ctim) != r->ctime)
-                return FILE_CHANGED_MESSAGE;
-        return primary && ret_stat->st_nlink != names ? "the file has hard links that are not replicated"
-                                                      : NULL;
-}
-
-static int replace_damaged_hard_link(struct applier *c, const char *dir, const struct manifest_row *r, int fd)
-{
-        struct queued_change w = {.item = r->item,
-                                  .stamp = r->stamp,
-                                  .content_version = r->content_version,
-                                  .name_version = r->name_version};
+        if (!manifest_get(c->manifest, dir, name, &r))
+                return -EIO;
+        struct queued_change w = {.item = r.item,
+                                  .stamp = r.stamp,
+                                  .content_version = r.content_version,
+                                  .name_version = r.name_version};
         auto_close int parent = tree_open_directory(c->tree, dir);
         struct installed_file placed;
         struct stat st;
@@ -92,7 +68,7 @@ static int replace_damaged_hard_link(struct applier *c, const char *dir, const s
         if (parent < 0)
                 return parent;
         text_copy(w.dir, sizeof(w.dir), dir);
-        text_copy(w.name, sizeof(w.name), r->name);
+        text_copy(w.name, sizeof(w.name), r.name);
         int error = fstat(parent, &st) == -1
                             ? -errno
                             : apply_install_entry(c, &w, c->next_work_number++, fd, 0, &placed);
@@ -105,7 +81,7 @@ static int replace_damaged_hard_link(struct applier *c, const char *dir, const s
 
 /* Sets the attributes of the file that will replace a damaged one, flushes it to disk, and checks that the
  * damaged file can still be replaced. The check comes last, so that the file rarely changes between the check
- * and the exchange, which would then have to be undone. */
+ * and the exchange, which would then have to be undone. Returns NULL or the reason for the failure. */
 static const char *prepare_replacement(const struct applier *c, const char *dir, const struct manifest_row *r,
                                        int fd, size_t names, bool primary, struct stat *ret_old)
 {
@@ -113,7 +89,17 @@ static const char *prepare_replacement(const struct applier *c, const char *dir,
 
         if (!error && fsync(fd) == -1)
                 error = -errno;
-        return error ? strerror(-error) : check_replaceable(c, dir, r, names, primary, ret_old);
+        if (error)
+                return strerror(-error);
+        /* A hard link that is not replaced, or a process that is writing, would still use the damaged file. */
+        auto_close int old = checker_open_file(c->tree, dir, r);
+        if (old >= 0 && content_has_writer(old))
+                return "a process has the file open for writing";
+        if (old < 0 || tree_stat(c->tree, old, "", ret_old) == -1 ||
+            item_timespec_ns(&ret_old->st_ctim) != r->ctime)
+                return FILE_CHANGED_MESSAGE;
+        return primary && ret_old->st_nlink != names ? "the file has hard links that are not replicated"
+                                                     : NULL;
 }
 
 /* Records the inode and the final ctime of a repaired file in the manifest; each link and unlink during the
@@ -137,32 +123,24 @@ static int replace_all_damaged_hard_links(struct applier *c, const struct damage
 {
         size_t placed = 0;
         int error = 0;
-        struct manifest_row r;
 
         for (size_t i = 0; i < names->count; i++)
                 manifest_update_inode(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]),
                                       d->inode, 0);
         while (placed < names->count && !error) {
-                const char *dir = names->dir[placed];
-
-                if (!manifest_get(c->manifest, dir, path_set_entry_name(dir), &r)) {
-                        error = -EIO;
-                        break;
-                }
-                error = replace_damaged_hard_link(c, dir, &r, fd);
+                error = replace_damaged_hard_link(c, names->dir[placed],
+                                                  path_set_entry_name(names->dir[placed]), fd);
                 placed += !error;
-                manifest_row_destroy(&r);
         }
-        repair_remove_replacement_file(c->tree, d->inode);
+        remove_replacement_file(c->tree, d->inode);
         for (size_t i = 0; i < names->count; i++) {
+                const char *dir = names->dir[i], *name = path_set_entry_name(dir);
                 if (rescan)
-                        path_set_add_name(rescan, names->dir[i], path_set_entry_name(names->dir[i]));
+                        path_set_add_name(rescan, dir, name);
                 if (i < placed)
-                        record_replacement(c, names->dir[i], path_set_entry_name(names->dir[i]),
-                                           rescan != NULL);
+                        record_replacement(c, dir, name, rescan != NULL);
                 else
-                        manifest_update_inode(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]),
-                                              d->inode, d->ctime);
+                        manifest_update_inode(c->manifest, dir, name, d->inode, d->ctime);
         }
         return error;
 }
@@ -188,24 +166,20 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
                                        struct path_set *rescan)
 {
         manifest_begin(c->manifest);
-        struct path_set names = find_damaged_file_paths(c->manifest, d);
+        auto_paths struct path_set names = find_damaged_file_paths(c->manifest, d);
         const char *failure = FILE_CHANGED_MESSAGE;
         struct stat old = {0};
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (names.count > 0 && !names.needs_full_scan &&
-            manifest_get(c->manifest, names.dir[0], path_set_entry_name(names.dir[0]), &r)) {
-                if (r.ctime == d->ctime)
-                        failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != NULL,
-                                                      &old);
-                manifest_row_destroy(&r);
-        }
+            manifest_get(c->manifest, names.dir[0], path_set_entry_name(names.dir[0]), &r) &&
+            r.ctime == d->ctime)
+                failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != NULL, &old);
         if (!failure && !all_paths_have_inode(c, &names, d->inode))
                 failure = FILE_CHANGED_MESSAGE;
         c->expected = rescan ? &old : NULL;
         int error = failure ? 0 : replace_all_damaged_hard_links(c, d, &names, fd, rescan);
         c->expected = NULL;
-        path_set_clear(&names);
         c->needs_rescan |= manifest_commit(c->manifest) < 0;
         return error == -ESTALE || error == -ENOENT ? FILE_CHANGED_MESSAGE
                : error                              ? strerror(-error)
@@ -215,12 +189,12 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
 /* Handles a file that is intact although it differs from its recorded checksum. When the primary begins its
  * next timeline, it sends the file's current content, and the replicas quarantine their versions. Must be
  * called in a manifest transaction. */
-static void repair_mark_file_for_resend(struct scan *l, const struct damaged_file *d)
+static void mark_file_for_resend(struct scan *l, const struct damaged_file *d)
 {
-        struct path_set names = find_damaged_file_paths(l->manifest, d);
-        struct manifest_row r;
+        auto_paths struct path_set names = find_damaged_file_paths(l->manifest, d);
 
         for (size_t i = 0; i < names.count; i++) {
+                auto_row struct manifest_row r = {0};
                 if (!manifest_get(l->manifest, names.dir[i], path_set_entry_name(names.dir[i]), &r))
                         continue;
                 manifest_update_inode(l->manifest, names.dir[i], r.name, r.inode, 0);
@@ -228,9 +202,7 @@ static void repair_mark_file_for_resend(struct scan *l, const struct damaged_fil
                  * they also keep the version that they have now. */
                 r.stamp.version++;
                 name_history_mark_version_lost(l, names.dir[i], &r);
-                manifest_row_destroy(&r);
         }
-        path_set_clear(&names);
 }
 
 /* --- The request `content` ---
@@ -265,42 +237,35 @@ static bool send_keepalive(void *user, uint64_t bytes)
         return request_send_reply_row(s->request, json_object());
 }
 
-static bool collect_path_with_hash(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct path_set *candidates = user;
-
-        path_set_add_name(candidates, dir, r->name);
-        return candidates->count < CANDIDATES_MAX;
-}
-
 static int open_if_intact(struct checker *c, const char *mark, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
         struct checker_cursor at;
         char path[ITEM_PATH_SIZE];
         struct damaged_file d;
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (!item_path_join(mark, path_set_entry_name(mark), path) ||
             checker_find_file(c, path, &at, &r) <= 0)
                 return -1;
         bool intact = memcmp(r.item.hash, hash, MIRROR_HASH_SIZE) == 0 &&
                       checker_verify_file(c, at.dir, &r, &d) == CHECKER_INTACT;
-        int fd = intact ? checker_open_file(&c->tree, at.dir, &r) : -1;
-        manifest_row_destroy(&r);
-        return fd;
+        return intact ? checker_open_file(&c->tree, at.dir, &r) : -1;
 }
 
 static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        struct path_set candidates = {0};
+        auto_paths struct path_set candidates = {0};
         int fd = -1;
 
         manifest_begin(c->manifest);
-        manifest_visit(manifest_find_by_hash(c->manifest, hash), collect_path_with_hash, &candidates);
+        MANIFEST_FOR_EACH (file, manifest_find_by_hash(c->manifest, hash)) {
+                path_set_add_name(&candidates, file.dir, file.row.name);
+                if (candidates.count == CANDIDATES_MAX)
+                        break;
+        }
         (void)manifest_commit(c->manifest);
         for (size_t i = 0; i < candidates.count && fd < 0; i++)
                 fd = open_if_intact(c, candidates.dir[i], hash);
-        path_set_clear(&candidates);
         return fd;
 }
 
@@ -413,8 +378,8 @@ static int fetch_from_node(struct checker *c, const char *address, const struct 
 
 /* Fetches an intact copy of the damaged file from a node at one of the space-separated addresses. On failure,
  * returns false with the reason in `why`. */
-static bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
-                                     char why[static DAMAGE_REASON_SIZE])
+static bool fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
+                              char why[static DAMAGE_REASON_SIZE])
 {
         auto_close int fd = repair_create_replacement(&c->tree, d);
         int error = fd < 0 ? fd : -ESTALE;
@@ -438,7 +403,7 @@ static bool repair_fetch_replacement(struct checker *c, const char *addresses, c
                             "the replica at %s is offline or runs an earlier release of haven", unreachable);
         else
                 text_copy(why, DAMAGE_REASON_SIZE, "no replica has an intact copy");
-        repair_remove_replacement_file(&c->tree, d->inode);
+        remove_replacement_file(&c->tree, d->inode);
         return false;
 }
 
@@ -518,7 +483,7 @@ static bool submit_batch(struct checker *c, struct repair_batch *b)
                 if (!taken && !c->stopped)
                         damage_set_repair_error(
                                 b->inode[i], "replication is interrupted or busy; repeat the repair later");
-                repair_remove_replacement_file(&c->tree, b->inode[i]);
+                remove_replacement_file(&c->tree, b->inode[i]);
         }
         b->count = b->bytes = 0;
         return taken;
@@ -544,7 +509,7 @@ static void submit_repairs(struct checker *c, struct repair_batch *b, const stru
                 if (action != b->action)
                         continue;
                 if (b->role == MIRROR_GOAL_PRIMARY && action == ACTION_RESTORE_INTACT_COPY &&
-                    !repair_fetch_replacement(c, node->desired.peers, &d, why)) {
+                    !fetch_replacement(c, node->desired.peers, &d, why)) {
                         damage_set_repair_error(d.inode, why);
                         continue;
                 }
@@ -559,14 +524,12 @@ static void submit_repairs(struct checker *c, struct repair_batch *b, const stru
 
 void repair_files(struct checker *c, const char *path, bool requested)
 {
-        struct request_node_state node;
-
         while (pthread_mutex_trylock(&repair_state.submitter) != 0) {
                 if (!checker_report_progress(c, 0))
                         return;
                 usleep(POLL_US);
         }
-        request_get_node_state(&node);
+        struct request_node_state node = request_get_node_state();
         struct repair_batch b = {.role = node.role,
                                  .action = ACTION_RESTORE_INTACT_COPY,
                                  .inode = calloc(DAMAGE_ENTRIES_MAX, sizeof(*b.inode))};
@@ -657,7 +620,7 @@ static void resend_files_in_new_timeline(struct mirror_primary *l, const struct 
         manifest_begin(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
-                        repair_mark_file_for_resend(&l->scan, &d);
+                        mark_file_for_resend(&l->scan, &d);
         int error = manifest_commit(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))

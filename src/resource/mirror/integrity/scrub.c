@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -76,9 +77,8 @@ void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret)
 
 static bool is_mirroring(void)
 {
-        struct request_node_state node;
+        struct request_node_state node = request_get_node_state();
 
-        request_get_node_state(&node);
         return node.tree_is_open && node.role != MIRROR_GOAL_IDLE;
 }
 
@@ -101,16 +101,13 @@ static bool throttle_reads(void *user, uint64_t bytes)
         struct scrub_worker *w = user;
         int64_t now = mirror_now_ms() * 1000;
 
-        if (w->throttled_until_us < now - RATE_LIMIT_BURST_US)
-                w->throttled_until_us = now - RATE_LIMIT_BURST_US;
+        w->throttled_until_us = MAX(w->throttled_until_us, now - RATE_LIMIT_BURST_US);
         if (w->rate > 0)
                 w->throttled_until_us += (int64_t)(bytes * 1000000 / w->rate);
         for (; may_continue(w); now = mirror_now_ms() * 1000) {
                 if (w->throttled_until_us <= now)
                         return true;
-                usleep((useconds_t)(w->throttled_until_us - now < RATE_LIMIT_BURST_US
-                                            ? w->throttled_until_us - now + 1000
-                                            : RATE_LIMIT_BURST_US));
+                usleep((useconds_t)MIN(w->throttled_until_us - now + 1000, RATE_LIMIT_BURST_US));
         }
         return false;
 }
@@ -215,17 +212,16 @@ void scrub_record_fetch(const char *dir, const char *name, uint64_t size)
         fetches[i].id = id;
         if (!scrub.m || fetches[i].count < 4 || (fetches[i].count & (fetches[i].count - 1)) != 0)
                 return;
-        pthread_mutex_lock(&scrub.lock);
+        LOCK_SCOPE(&scrub.lock);
         if (scrub.suspects.count < SUSPECT_FILES_MAX)
                 path_set_add_name(&scrub.suspects, dir, name);
-        pthread_mutex_unlock(&scrub.lock);
 }
 
 static void verify_file_at_path(struct checker *c, const char *path, bool automatic)
 {
         struct checker_cursor at;
         struct damaged_file d;
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (checker_find_file(c, path, &at, &r) <= 0)
                 return;
@@ -233,12 +229,11 @@ static void verify_file_at_path(struct checker *c, const char *path, bool automa
         /* If the damage is already due for repair, reading the file again would add nothing. */
         if (!automatic || !damage_get(r.inode, &d) || !d.automatic)
                 (void)checker_verify_file(c, at.dir, &r, &d);
-        manifest_row_destroy(&r);
 }
 
 static void verify_repeatedly_fetched_files(void)
 {
-        struct path_set suspects = {0};
+        auto_paths struct path_set suspects = {0};
         char path[ITEM_PATH_SIZE];
         struct scrub_worker w;
 
@@ -251,27 +246,6 @@ static void verify_repeatedly_fetched_files(void)
                                 verify_file_at_path(&w.checker, path, true);
                 checker_close(&w.checker);
         }
-        path_set_clear(&suspects);
-}
-
-struct damaged_row_search {
-        const struct damaged_file *damage;
-        bool found, same_checksum, unchanged;
-        char path[ITEM_PATH_SIZE];
-};
-
-static bool match_damaged_row(void *user, const char *dir, const struct manifest_row *r)
-{
-        struct damaged_row_search *s = user;
-        bool same_checksum = memcmp(r->item.hash, s->damage->recorded, MIRROR_HASH_SIZE) == 0;
-
-        if ((s->found && r->missing) || (s->same_checksum && !same_checksum) ||
-            !item_path_join(dir, r->name, s->path))
-                return true;
-        s->found = true;
-        s->same_checksum = same_checksum;
-        s->unchanged = same_checksum && r->ctime == s->damage->ctime && strcmp(s->path, s->damage->path) == 0;
-        return !s->unchanged;
 }
 
 /* Returns true while the manifest may lack entries because of a rebuild. A rebuild first erases everything,
@@ -290,19 +264,30 @@ void scrub_recheck_damaged_files(struct checker *c)
         struct damaged_file d = {0};
 
         while (checker_report_progress(c, 0) && damage_next(d.inode, &d)) {
-                struct damaged_row_search s = {.damage = &d};
+                bool found = false, same_checksum = false, unchanged = false;
+                char path[ITEM_PATH_SIZE];
 
                 manifest_begin(c->manifest);
-                manifest_visit(manifest_find_by_inode(c->manifest, d.inode), match_damaged_row, &s);
+                MANIFEST_FOR_EACH (link, manifest_find_by_inode(c->manifest, d.inode)) {
+                        bool same = memcmp(link.row.item.hash, d.recorded, MIRROR_HASH_SIZE) == 0;
+                        if ((found && link.row.missing) || (same_checksum && !same) ||
+                            !item_path_join(link.dir, link.row.name, path))
+                                continue;
+                        found = true;
+                        same_checksum = same;
+                        unchanged = same && link.row.ctime == d.ctime && strcmp(path, d.path) == 0;
+                        if (unchanged)
+                                break;
+                }
                 bool incomplete = is_manifest_incomplete(c->manifest);
-                if (manifest_commit(c->manifest) < 0 || s.unchanged)
+                if (manifest_commit(c->manifest) < 0 || unchanged)
                         continue;
-                if (!s.same_checksum && !incomplete)
+                if (!same_checksum && !incomplete)
                         damage_remove(d.inode);
                 /* Verify the file again even if the manifest now has a different checksum for it. The file
                  * may only have been appended to, which leaves the damaged part in place. */
-                if (s.found)
-                        verify_file_at_path(c, s.path, !s.same_checksum && d.automatic);
+                if (found)
+                        verify_file_at_path(c, path, !same_checksum && d.automatic);
         }
 }
 
@@ -342,7 +327,7 @@ static void recheck_and_repair(struct auto_repair_state *a)
                 repair_files(&w.checker, "", false);
                 a->attempted = damage_generation();
                 a->repair_at = mirror_now_ms() + a->retry_ms;
-                a->retry_ms = 2 * a->retry_ms < RETRY_MAX_MS ? 2 * a->retry_ms : RETRY_MAX_MS;
+                a->retry_ms = MIN(2 * a->retry_ms, RETRY_MAX_MS);
         }
         checker_close(&w.checker);
         a->review_at = mirror_now_ms() + RECHECK_INTERVAL_MS;
@@ -364,9 +349,8 @@ void scrub_start(const struct mirror *m, const char *directory)
 {
         scrub.m = m;
         scrub.directory = directory;
-        json_t *stored = load_state_file("damage");
+        json_auto_t *stored = load_state_file("damage");
         damage_from_json(stored);
-        json_decref(stored);
         int error = mirror_start_thread(run_repair_thread, NULL);
         if (!error && m->options.scrub_ms > 0)
                 error = mirror_start_thread(run_scrub_thread, NULL);

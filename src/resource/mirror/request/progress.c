@@ -1,11 +1,11 @@
 /* Handles the requests that ask what the replicas still lack. */
-#include "base/duration.h"
+#include "resource/mirror/request/request.h"
 
+#include "base/duration.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/primary/requests.h"
-#include "resource/mirror/request/request.h"
 #include "resource/mirror/scan/skip.h"
 
 #include <errno.h>
@@ -21,15 +21,6 @@ struct configured_replica {
         struct connected_replica state; /* valid if `connected` is set */
 };
 
-static size_t add_replicas_from_name_list(const char *names, struct configured_replica *to, size_t count)
-{
-        struct configured_replica next = {0};
-
-        while (count < MIRROR_REPLICAS_MAX && mirror_next_word(&names, next.name, sizeof(next.name)))
-                to[count++] = next;
-        return count;
-}
-
 /* Lists every node and receiver that should have the files, whether or not it is connected, and returns their
  * number. Their order is the same in every call for one request. */
 static size_t request_list_replicas(const struct mirror_request *r,
@@ -37,8 +28,13 @@ static size_t request_list_replicas(const struct mirror_request *r,
 {
         struct connected_replica connected[SERVER_REPLICAS_MAX];
         size_t connections = mirror_server_get_replicas(r->mirror->server, connected);
-        size_t count = add_replicas_from_name_list(
-                r->settings->receivers, ret, add_replicas_from_name_list(r->node.desired.others, ret, 0));
+        const char *nodes = r->node.desired.others, *receivers = r->settings->receivers;
+        struct configured_replica next = {0};
+        size_t count = 0;
+
+        while (count < MIRROR_REPLICAS_MAX && (mirror_next_word(&nodes, next.name, sizeof(next.name)) ||
+                                               mirror_next_word(&receivers, next.name, sizeof(next.name))))
+                ret[count++] = next;
 
         /* Use the newest connection, because a replica that has reconnected may still have its old one
          * too. */
@@ -63,7 +59,6 @@ struct list_context {
         struct mirror_request *request;
         struct mirror_tree tree;
         const char *replica; /* the replica whose unconfirmed changes are being listed */
-        size_t count;        /* number of changes listed for `replica` so far */
 };
 
 /* Returns true if the path no longer exists. A scan does not visit the entries below a directory that was
@@ -97,23 +92,26 @@ static bool send_pending_path_row(const struct list_context *l, const char *path
         return request_send_reply_row(l->request, request_set_file_name(row, "path", path));
 }
 
-static bool send_unconfirmed_change_row(void *user, const char *dir, const struct manifest_row *r)
+static void send_unconfirmed_changes(const struct list_context *l, struct manifest_query *changes)
 {
-        struct list_context *l = user;
         char path[ITEM_PATH_SIZE];
+        size_t count = 0;
 
-        if (r->item.type == ITEM_SKIPPED || !item_path_join(dir, r->name, path) ||
-            !request_path_is_below(path, l->request->path))
-                return true;
-        if (++l->count <= UNCONFIRMED_CHANGES_MAX)
-                return send_pending_path_row(l, path,
-                                             r->item.type == ITEM_DELETED
-                                                     ? "the replica has not confirmed the deletion yet"
-                                                     : "the replica has not confirmed the latest change yet");
-        send_pending_path_row(
-                l, l->request->path,
-                "the list is truncated: further changes are waiting for the replica's confirmation");
-        return false;
+        MANIFEST_FOR_EACH (c, changes) {
+                if (c.row.item.type == ITEM_SKIPPED || !item_path_join(c.dir, c.row.name, path) ||
+                    !request_path_is_below(path, l->request->path))
+                        continue;
+                if (++count > UNCONFIRMED_CHANGES_MAX ||
+                    !send_pending_path_row(l, path,
+                                           c.row.item.type == ITEM_DELETED
+                                                   ? "the replica has not confirmed the deletion yet"
+                                                   : "the replica has not confirmed the latest change yet"))
+                        break;
+        }
+        if (count > UNCONFIRMED_CHANGES_MAX)
+                send_pending_path_row(
+                        l, l->request->path,
+                        "the list is truncated: further changes are waiting for the replica's confirmation");
 }
 
 static void list_changes_after_version(struct list_context *l, uint64_t after)
@@ -123,13 +121,9 @@ static void list_changes_after_version(struct list_context *l, uint64_t after)
         int error = manifest_open(m->manifest_path, false, &manifest);
 
         if (!error) {
-                l->count = 0;
+                struct version_stamp confirmed = {atomic_load(&m->last_primary_timeline), after};
                 manifest_begin(manifest);
-                manifest_visit(manifest_find_changes(
-                                       manifest, (struct version_stamp){.timeline = atomic_load(
-                                                                                &m->last_primary_timeline),
-                                                                        .version = after}),
-                               send_unconfirmed_change_row, l);
+                send_unconfirmed_changes(l, manifest_find_changes(manifest, confirmed));
                 error = manifest_commit(manifest);
                 manifest_close(manifest);
         }
@@ -254,10 +248,8 @@ static size_t poll_replicas(struct wait_context *w, int64_t now)
 static bool is_still_primary(const struct wait_context *w)
 {
         struct mirror *m = w->request->mirror;
-        struct request_node_state node;
 
-        request_get_node_state(&node);
-        return node.role == MIRROR_GOAL_PRIMARY &&
+        return request_get_node_state().role == MIRROR_GOAL_PRIMARY &&
                (!w->target.timeline || atomic_load(&m->last_primary_timeline) == w->target.timeline);
 }
 

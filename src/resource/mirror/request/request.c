@@ -40,16 +40,14 @@ static struct {
 
 void request_set_node_state(const struct request_node_state *node)
 {
-        pthread_mutex_lock(&server.lock);
+        LOCK_SCOPE(&server.lock);
         server.node = *node;
-        pthread_mutex_unlock(&server.lock);
 }
 
-void request_get_node_state(struct request_node_state *ret_node)
+struct request_node_state request_get_node_state(void)
 {
-        pthread_mutex_lock(&server.lock);
-        *ret_node = server.node;
-        pthread_mutex_unlock(&server.lock);
+        LOCK_SCOPE(&server.lock);
+        return server.node;
 }
 
 /* --- Messages --- */
@@ -94,10 +92,9 @@ bool request_fail(struct mirror_request *r, const char *format, ...)
 
 bool request_send_reply_row(struct mirror_request *r, json_t *row)
 {
-        json_t *message = json_pack("{s:o}", "row", row);
+        json_auto_t *message = json_pack("{s:o}", "row", row);
         int error = r->closed ? -EPIPE : send_json(r->channel, r->fd, message);
 
-        json_decref(message);
         if (error == -EMSGSIZE)
                 request_fail(
                         r,
@@ -177,14 +174,13 @@ json_t *request_next_remote_row(struct channel *call, struct mirror_request *ori
 
         while (!cancelled && !channel_wait_readable(call, POLL_MS))
                 cancelled = origin && request_is_cancelled(origin);
-        json_t *message = cancelled ? NULL : receive_json(call),
-               *row = json_incref(json_object_get(message, "row"));
+        json_auto_t *message = cancelled ? NULL : receive_json(call);
+        json_t *row = json_incref(json_object_get(message, "row"));
         const char *error = json_string_value(json_object_get(message, "error"));
 
         if (!row && !json_get_bool(message, "end"))
                 error = "the connection to the other node was lost; run the command again";
         text_copy(why, MIRROR_REQUEST_ERROR_SIZE, error ? error : "");
-        json_decref(message);
         return row;
 }
 
@@ -253,14 +249,13 @@ static bool parse_path_argument(struct mirror_request *r)
 
 static void dispatch_request(struct mirror_request *r, json_t *arguments)
 {
-        const char *name = json_string_value(json_object_get(arguments, "operation"));
-        request_operation_fn *operation = name ? request_find_operation(name) : NULL;
+        request_operation_fn *operation = request_find_operation(json_get_string(arguments, "operation"));
         char address[IP_TEXT_SIZE];
 
         r->mirror = server.m;
         r->settings = server.settings;
         r->arguments = arguments;
-        request_get_node_state(&r->node);
+        r->node = request_get_node_state();
         if (!parse_path_argument(r) || !find_target_node(r, address))
                 return;
         if (address[0])

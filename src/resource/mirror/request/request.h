@@ -38,7 +38,7 @@ request_operation_fn *request_find_operation(const char *name);
 /* Starts the threads that accept requests until the process exits. Both arguments must remain valid. */
 void request_listen(struct mirror *m, const struct mirror_settings *settings);
 void request_set_node_state(const struct request_node_state *node);
-void request_get_node_state(struct request_node_state *ret_node);
+struct request_node_state request_get_node_state(void);
 
 /* Sends one JSON object (a row) of the reply, and steals the reference to `row`. Returns false if the client
  * has disconnected. */

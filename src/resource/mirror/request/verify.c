@@ -38,13 +38,11 @@ static bool send_row(const struct verification *v, const char *type, json_t *row
 static bool report_progress(void *user, uint64_t bytes)
 {
         struct verification *v = user;
-        struct request_node_state node;
 
         if (mirror_now_ms() < v->reported_ms + PROGRESS_INTERVAL_MS)
                 return true;
         v->reported_ms = mirror_now_ms();
-        request_get_node_state(&node);
-        if (node.role != v->request->node.role || !tree_is_available(&v->checker.tree))
+        if (request_get_node_state().role != v->request->node.role || !tree_is_available(&v->checker.tree))
                 return request_fail(
                         v->request,
                         "the verification was interrupted, because the node's role (primary or replica) changed or the mirrored directory became unavailable; run the command again");
@@ -158,43 +156,34 @@ static void report_mismatched_files(struct verification *v, json_t *summary)
 
 static bool is_known_path(struct checker *c, const char *path)
 {
-        char dir[ITEM_PATH_SIZE];
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         manifest_begin(c->manifest);
-        bool listed = manifest_get(c->manifest, dir, item_path_split(path, dir), &r);
-        bool known = listed && r.item.type != ITEM_DELETED && r.item.type != ITEM_SKIPPED;
-        if (listed)
-                manifest_row_destroy(&r);
+        bool known = manifest_get_path(c->manifest, path, &r) && r.item.type != ITEM_DELETED &&
+                     r.item.type != ITEM_SKIPPED;
         return manifest_commit(c->manifest) < 0 || known || !path[0];
 }
 
-static void run_verification(struct verification *v)
+static bool run_verification(struct verification *v)
 {
         struct mirror_request *r = v->request;
         uint64_t missing = 0;
 
         manifest_check_integrity(v->checker.manifest);
-        if (manifest_is_damaged()) {
-                request_fail(r, "the manifest is damaged and is being rebuilt; run the command again");
-                return;
-        }
+        if (manifest_is_damaged())
+                return request_fail(r, "the manifest is damaged and is being rebuilt; run the command again");
         bool compared = wait_for_full_comparison(v, &missing);
-        if (!is_known_path(&v->checker, r->path)) {
-                request_fail(
+        if (!is_known_path(&v->checker, r->path))
+                return request_fail(
                         r,
                         "the path does not exist or is not replicated; 'haven mirror list' shows the skipped paths");
-                return;
-        }
         int error = verify_files_below_path(v, r->path);
-        if (error) {
-                request_fail(r, "cannot read the manifest: %s", strerror(-error));
-                return;
-        }
+        if (error)
+                return request_fail(r, "cannot read the manifest: %s", strerror(-error));
         if (json_get_bool(r->arguments, "repair"))
                 repair_files(&v->checker, r->path, true);
         if (v->checker.stopped)
-                return;
+                return false;
         json_t *summary = json_pack("{s:b, s:I, s:I, s:I, s:b, s:I, s:I}", "primary",
                                     r->node.role == MIRROR_GOAL_PRIMARY, "files", (json_int_t)v->files,
                                     "bytes", (json_int_t)v->bytes, "skipped", (json_int_t)v->skipped,
@@ -205,10 +194,9 @@ static void run_verification(struct verification *v)
         (void)send_row(v, "summary", summary);
         char omission[TREE_ERROR_SIZE];
         if (scan_describe_omissions(r->path, OMISSIONS_FOR_COMMANDS, omission, sizeof(omission)) > 0)
-                request_fail(r, "not all files were verified: %s", omission);
-        else if (v->unread > 0)
-                request_fail(r, "not all files were verified: %llu cannot be read",
-                             (unsigned long long)v->unread);
+                return request_fail(r, "not all files were verified: %s", omission);
+        return v->unread == 0 || request_fail(r, "not all files were verified: %llu cannot be read",
+                                              (unsigned long long)v->unread);
 }
 
 void request_handle_verify(struct mirror_request *r)

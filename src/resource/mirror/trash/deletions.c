@@ -203,62 +203,47 @@ void deletions_record_received_file(struct applier *c, const struct queued_chang
                 arrivals_add(&d->arrivals, inode_key(inode), NULL);
 }
 
-struct rename_search {
-        struct applier *applier;
-        const char *path;
-        uint64_t key;
-        unsigned rows;
-        bool found;
-};
-
-static bool check_rename_candidate(void *user, const char *dir, const struct manifest_row *r)
+static bool is_new_name(struct applier *c, const char *dir, const struct manifest_row *r,
+                        const char *old_path, uint64_t key)
 {
-        struct rename_search *s = user;
         char path[ITEM_PATH_SIZE];
 
-        s->found = ++s->rows > RENAME_CANDIDATES_MAX ||
-                   (content_key(&r->item) == s->key && item_path_join(dir, r->name, path) &&
-                    strcmp(path, s->path) != 0 &&
-                    !change_queue_has_explicit_deletion(s->applier->manifest, dir, r->name));
-        return !s->found;
+        return content_key(&r->item) == key && item_path_join(dir, r->name, path) &&
+               strcmp(path, old_path) != 0 && !change_queue_has_explicit_deletion(c->manifest, dir, r->name);
 }
 
 /* Returns true if the deleted `path` was only renamed, that is, if an identical file has recently arrived
  * from the primary under another name and still exists there. */
 static bool was_renamed(struct applier *c, const char *path, const struct item *is)
 {
-        struct rename_search s = {.applier = c, .path = path, .key = content_key(is)};
-        struct arrival *arrival = arrivals_find(&c->deletions->arrivals, s.key);
+        uint64_t key = content_key(is), rows = 0;
+        struct arrival *arrival = arrivals_find(&c->deletions->arrivals, key);
+        auto_row struct manifest_row r = {0};
         char dir[ITEM_PATH_SIZE];
-        struct manifest_row r;
+        bool found = false;
 
         if (!arrival)
                 return false;
-        const char *name = arrival->path ? item_path_split(arrival->path, dir) : NULL;
         if (is->type == ITEM_FILE) {
-                manifest_visit(manifest_find_by_hash(c->manifest, is->hash), check_rename_candidate, &s);
-        } else if (name && manifest_get(c->manifest, dir, name, &r)) {
-                (void)check_rename_candidate(&s, dir, &r);
-                manifest_row_destroy(&r);
+                MANIFEST_FOR_EACH (f, manifest_find_by_hash(c->manifest, is->hash)) {
+                        found = ++rows > RENAME_CANDIDATES_MAX || is_new_name(c, f.dir, &f.row, path, key);
+                        if (found)
+                                break;
+                }
+        } else if (arrival->path && manifest_get(c->manifest, dir, item_path_split(arrival->path, dir), &r)) {
+                found = is_new_name(c, dir, &r, path, key);
         }
-        arrival->count -= s.found;
-        return s.found;
-}
-
-static bool set_found_flag(void *user, const char *dir, const struct manifest_row *r)
-{
-        *(bool *)user = true;
-        return false;
+        arrival->count -= found;
+        return found;
 }
 
 static void trash_unless_renamed(struct applier *c, int at, const char *file, const char *path,
                                  const struct item *is, const struct stat *st)
 {
         struct deletion_tracker *d = c->deletions;
-        bool in_use = false;
+        bool in_use =
+                st->st_nlink > 1 && manifest_first(manifest_find_by_inode(c->manifest, st->st_ino), NULL);
 
-        if (st->st_nlink > 1)
-                manifest_visit(manifest_find_by_inode(c->manifest, st->st_ino), set_found_flag, &in_use);
         if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, inode_key(st->st_ino))))
                 return;
         d->deleted += is->type == ITEM_FILE;
@@ -276,27 +261,16 @@ void deletions_remove_file(struct applier *c, int at, const char *file, const ch
         unlinkat(at, file, 0);
 }
 
-static bool was_replaced(struct applier *c, const char *path)
-{
-        char dir[ITEM_PATH_SIZE];
-        const char *name = item_path_split(path, dir);
-        struct manifest_row r;
-
-        if (!manifest_get(c->manifest, dir, name, &r))
-                return false;
-        bool replaced = item_is_file(&r.item);
-        manifest_row_destroy(&r);
-        return replaced;
-}
-
 void deletions_release_held_file(struct applier *c, const struct held_file *h)
 {
         int at = c->tree->work_fd[WORK_DIR_HELD];
+        auto_row struct manifest_row r = {0};
         char file[WORK_NAME_SIZE];
         struct stat st;
 
         apply_work_file_name(h->work_number, file);
-        if (c->deletions && !was_replaced(c, h->path) && tree_stat(c->tree, at, file, &st) == 0) {
+        bool replaced = c->deletions && manifest_get_path(c->manifest, h->path, &r) && item_is_file(&r.item);
+        if (c->deletions && !replaced && tree_stat(c->tree, at, file, &st) == 0) {
                 struct item is = {.type = ITEM_FILE, .mtime = item_timespec_ns(&st.st_mtim)};
 
                 memcpy(is.hash, h->hash, MIRROR_HASH_SIZE);
@@ -365,11 +339,10 @@ static void check_for_mass_deletion(struct applier *c, int64_t now)
         d->next_count_ms = now + (pause > FILE_COUNT_INTERVAL_MS ? pause : FILE_COUNT_INTERVAL_MS);
         if (error)
                 return;
-        pthread_mutex_lock(&d->lock);
+        LOCK_SCOPE(&d->lock);
         bool was_raised = d->mass_deletion.raised_ms != 0;
         mass_deletion_update(&d->mass_deletion, now, d->deleted, files);
         report_mass_deletion(c, was_raised);
-        pthread_mutex_unlock(&d->lock);
         d->deleted = d->arrived = 0;
 }
 
@@ -400,10 +373,9 @@ void deletions_expire_problem(struct deletion_tracker *d)
 {
         int64_t duration = d->keep_ms && d->keep_ms < PROBLEM_LIFETIME_MS ? d->keep_ms : PROBLEM_LIFETIME_MS;
 
-        pthread_mutex_lock(&d->lock);
+        LOCK_SCOPE(&d->lock);
         if (d->mass_deletion.raised_ms && mirror_now_ms() - d->mass_deletion.raised_ms > duration) {
                 d->mass_deletion = (struct mass_deletion){0};
                 mirror_problem_clear(MASS_DELETION_PROBLEM);
         }
-        pthread_mutex_unlock(&d->lock);
 }

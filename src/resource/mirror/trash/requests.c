@@ -18,28 +18,23 @@
 #define POLL_US            50000
 #define SEND_BLOCK_SIZE    32768
 
-static int is_held_file(const struct dirent *e)
-{
-        return e->d_name[0] != '.';
-}
-
 /* Waits briefly for the files that are now in the work area's directory WORK_DIR_HELD, and returns false if
  * one stays. A file that was deleted a moment ago waits there in case it was only renamed (mirror rule M14),
  * and is not in the trash yet. */
 static bool await_held_files(const struct mirror_tree *tree)
 {
         int at = tree->work_fd[WORK_DIR_HELD];
-        struct dirent **names = NULL;
+        auto_listing struct dir_listing names = {0};
         int64_t until = mirror_now_ms() + HELD_FILES_WAIT_MS;
-        bool gone = true;
 
-        for (int i = scandirat(at, ".", &names, is_held_file, NULL); i-- > 0; free(names[i]))
-                while (gone && faccessat(at, names[i]->d_name, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
-                        gone = mirror_now_ms() < until;
-                        usleep(POLL_US);
-                }
-        free(names);
-        return gone;
+        (void)dir_listing_read(at, ".", &names);
+        for (size_t i = 0; i < names.count; i++)
+                for (;
+                     names.name[i][0] != '.' && faccessat(at, names.name[i], F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+                     usleep(POLL_US))
+                        if (mirror_now_ms() >= until)
+                                return false;
+        return true;
 }
 
 struct list_filter {

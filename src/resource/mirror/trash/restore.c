@@ -42,9 +42,8 @@ static bool restore_path_exists(const struct mirror_tree *tree, const char *path
 static void request_scan(struct mirror *m, const char *path)
 {
         char dir[ITEM_PATH_SIZE];
-        const char *name = item_path_split(path, dir);
 
-        primary_request_scan(m, dir, name);
+        primary_request_scan(m, dir, item_path_split(path, dir));
 }
 
 /* Returns true if `path` is a file or link that a restored file of `size` bytes may replace. An empty file
@@ -176,7 +175,7 @@ int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const ch
         if (at < 0)
                 return at;
         /* The owner of the source directory could substitute another file, and so get it into a directory to
- * which that user has no access. */
+         * which that user has no access. */
         if (fstat(fd, &st) == -1 || !S_ISREG(st.st_mode) || st.st_dev != file->device ||
             st.st_ino != file->inode || st.st_uid != file->uid)
                 return -ESTALE;
@@ -471,12 +470,11 @@ static bool is_stale_lock(const struct restore_job *s, const char *path, int64_t
 static void report_dropped_files(struct restore_job *s)
 {
         const struct restore_candidate *named = find_candidate(s, s->request->path);
-        json_t *reported = json_object(), *row;
+        json_auto_t *reported = json_object();
         char path[ITEM_PATH_SIZE];
-        size_t i;
 
-        json_array_foreach(s->dropped, i, row)
-        {
+        for (size_t i = 0; i < json_array_size(s->dropped); i++) {
+                const json_t *row = json_array_get(s->dropped, i);
                 size_t node = (size_t)json_get_integer(row, "node");
 
                 if (!request_get_file_name(row, "path", path, sizeof(path)) || !path[0]) {
@@ -498,14 +496,12 @@ static void report_dropped_files(struct restore_job *s)
                         kept ? "only an older version was kept (setting keep-deleted-size, or a full disk)"
                              : "was not kept (setting keep-deleted-size, or a full disk)");
         }
-        json_decref(reported);
 }
 
 static bool may_continue_restore(struct restore_job *s)
 {
-        struct request_node_state now;
+        struct request_node_state now = request_get_node_state();
 
-        request_get_node_state(&now);
         if (now.role != MIRROR_GOAL_PRIMARY || now.desired.goal != MIRROR_GOAL_PRIMARY ||
             !tree_is_available(&s->tree))
                 return request_fail(s->request, "the primary has stopped; run the command again");

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/directory.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
@@ -22,16 +23,6 @@
 #include <unistd.h>
 
 #define MINUTE_FORMAT "%Y-%m-%d_%H.%M."
-
-static int open_directory(const struct mirror_tree *tree, bool create)
-{
-        if (create)
-                (void)mkdirat(tree->work_fd[WORK_DIR_QUARANTINE], "../" TRASH_DIRECTORY, 0700);
-        int fd = openat(tree->work_fd[WORK_DIR_QUARANTINE], "../" TRASH_DIRECTORY,
-                        O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-
-        return fd == -1 ? -errno : fd;
-}
 
 /* Returns true if only this process's user can write to the trash directory `fd`. The check is needed because
  * a user with write access to the work area's parent could substitute a work area of their own, with forged
@@ -62,11 +53,14 @@ static bool quarantine_trash(const struct mirror_tree *tree)
 int trash_open(const struct mirror_tree *tree, bool create)
 {
         for (int attempt = 0;; attempt++) {
-                int fd = open_directory(tree, create);
-
-                if (fd < 0 || is_writable_only_by_self(fd))
-                        return fd;
-                close(fd);
+                if (create)
+                        (void)mkdirat(tree->work_fd[WORK_DIR_QUARANTINE], "../" TRASH_DIRECTORY, 0700);
+                auto_close int fd = openat(tree->work_fd[WORK_DIR_QUARANTINE], "../" TRASH_DIRECTORY,
+                                           O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+                if (fd == -1)
+                        return -errno;
+                if (is_writable_only_by_self(fd))
+                        return take_fd(&fd);
                 if (attempt > 0 || !quarantine_trash(tree))
                         return -EPERM;
         }
@@ -92,29 +86,23 @@ int64_t trash_parse_generation_time(const char *name)
                        : -1;
 }
 
-static int is_generation_directory(const struct dirent *e)
+static int64_t minute_end_ns(const char *name)
 {
-        return trash_parse_generation_time(e->d_name) >= 0;
-}
+        char generation[TRASH_GENERATION_SIZE];
 
-static void free_names(struct dirent **names, int count)
-{
-        for (int i = 0; i < count; i++)
-                free(names[i]);
-        free(names);
+        text_copy(generation, sizeof(generation), name);
+        return (trash_parse_generation_time(generation) + 60) * NS_PER_SECOND;
 }
 
 bool trash_find_next_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE])
 {
-        struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation_directory, alphasort), i = 0;
+        auto_listing struct dir_listing names = {0};
 
-        while (i < count && strcmp(names[i]->d_name, after) <= 0)
-                i++;
-        if (i < count)
-                text_copy(name, TRASH_GENERATION_SIZE, names[i]->d_name);
-        free_names(names, count);
-        return i < count;
+        (void)dir_listing_read(trash, ".", &names);
+        for (size_t i = 0; i < names.count; i++)
+                if (strcmp(names.name[i], after) > 0 && trash_parse_generation_time(names.name[i]) >= 0)
+                        return text_copy(name, TRASH_GENERATION_SIZE, names.name[i]);
+        return false;
 }
 
 /* Reads the deletion time and mtime from an extended attribute of a directory in the trash. The directory's
@@ -208,26 +196,19 @@ static void visit_directory(struct walk_state *w, const char *id)
                 visit_name(w, fd, id, child->d_name);
 }
 
-static int is_quarantine_generation(const struct dirent *e)
-{
-        return e->d_name[0] != '.' && trash_is_quarantine_id(e->d_name);
-}
-
 static int walk_generations(struct walk_state *w, const char *prefix)
 {
-        struct dirent **names = NULL;
-        int count = scandirat(w->trash, ".", &names,
-                              w->quarantine ? is_quarantine_generation : is_generation_directory, alphasort);
+        auto_listing struct dir_listing names = {0};
 
-        if (count == -1)
-                return -errno;
-        for (int i = 0; i < count && !w->stopped; i++) {
-                if (strncmp(names[i]->d_name, prefix, strlen(prefix)) != 0)
+        w->error = dir_listing_read(w->trash, ".", &names);
+        for (size_t i = 0; i < names.count && !w->stopped; i++) {
+                const char *name = names.name[i];
+
+                if (name[0] == '.' || trash_is_quarantine_id(name) != w->quarantine ||
+                    !text_starts_with(name, prefix))
                         continue;
-                w->latest_ns = w->quarantine
-                                       ? INT64_MAX
-                                       : (trash_parse_generation_time(names[i]->d_name) + 60) * NS_PER_SECOND;
-                push_directory(w, names[i]->d_name);
+                w->latest_ns = w->quarantine ? INT64_MAX : minute_end_ns(name);
+                push_directory(w, name);
                 while (w->count > 0) {
                         char *id = w->stack[--w->count];
 
@@ -237,7 +218,6 @@ static int walk_generations(struct walk_state *w, const char *prefix)
                 }
         }
         free(w->stack);
-        free_names(names, count);
         return w->error;
 }
 
@@ -462,19 +442,6 @@ int trash_send_owners(struct channel *w, int fd, const struct item *is)
 
 static _Atomic uint64_t dropped_count;
 
-static int is_log(const struct dirent *e)
-{
-        return strncmp(e->d_name, PREFIX, strlen(PREFIX)) == 0;
-}
-
-static int64_t minute_end_ns(const char *log)
-{
-        char generation[TRASH_GENERATION_SIZE];
-
-        text_copy(generation, sizeof(generation), log + strlen(PREFIX));
-        return (trash_parse_generation_time(generation) + 60) * NS_PER_SECOND;
-}
-
 /* Replaces the log by an empty file, which fits on a full disk. */
 static void mark_incomplete(int trash, const char *log)
 {
@@ -502,32 +469,36 @@ uint64_t trash_dropped_take_count(void)
 
 void trash_dropped_expire(int trash, int64_t until_ns)
 {
-        struct dirent **names = NULL;
+        auto_listing struct dir_listing names = {0};
         int64_t bytes = 0;
         struct stat st;
 
-        for (int i = scandirat(trash, ".", &names, is_log, alphasort); i-- > 0; free(names[i])) {
-                const char *log = names[i]->d_name;
+        (void)dir_listing_read(trash, ".", &names);
+        for (size_t i = names.count; i-- > 0;) {
+                const char *log = names.name[i], *minute = text_skip_prefix(log, PREFIX);
 
-                if (minute_end_ns(log) <= until_ns)
+                if (!minute)
+                        continue;
+                if (minute_end_ns(minute) <= until_ns)
                         (void)unlinkat(trash, log, 0);
                 else if (fstatat(trash, log, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size > 0 &&
                          (bytes += st.st_size) > LOG_BYTES_MAX)
                         mark_incomplete(trash, log);
         }
-        free(names);
 }
 
 static int read_log(int trash, const char *log, const char *top, trash_entry_fn *on_entry, void *user)
 {
         int fd = openat(trash, log, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
         FILE *f = fd == -1 ? NULL : fdopen(fd, "r");
-        int error = f || errno == ENOENT ? 0 : -errno;
         char *record = NULL, *end;
         size_t size = 0;
-        bool more = f != NULL;
 
-        while (more && getdelim(&record, &size, '\0', f) > 0) {
+        if (!f) {
+                cleanup_close(&fd);
+                return errno == ENOENT ? 0 : -errno;
+        }
+        for (bool more = true; more && getdelim(&record, &size, '\0', f) > 0;) {
                 struct trash_entry e = {.deleted_ns = strtoll(record, &end, 10)};
 
                 e.mtime = strtoll(end, &end, 10);
@@ -535,29 +506,24 @@ static int read_log(int trash, const char *log, const char *top, trash_entry_fn 
                 more = !e.path[0] || !request_path_is_below(e.path, top) || on_entry(user, &e);
         }
         free(record);
-        if (f && ferror(f))
-                error = -EIO;
-        if (f)
-                fclose(f);
-        else if (fd != -1)
-                close(fd);
+        int error = ferror(f) ? -EIO : 0;
+        fclose(f);
         return error;
 }
 
 int trash_dropped_walk(int trash, const char *top, trash_entry_fn *on_entry, void *user)
 {
-        struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_log, alphasort), error = count == -1 ? -errno : 0;
+        auto_listing struct dir_listing names = {0};
+        int error = dir_listing_read(trash, ".", &names);
 
-        for (int i = 0; i < count; free(names[i++])) {
-                const char *log = names[i]->d_name;
+        for (size_t i = 0; i < names.count; i++) {
+                const char *log = names.name[i], *minute = text_skip_prefix(log, PREFIX);
 
-                if (strstr(log, INCOMPLETE_SUFFIX))
-                        (void)on_entry(user,
-                                       &(struct trash_entry){.path = "", .deleted_ns = minute_end_ns(log)});
-                else if (!error)
+                if (minute && strstr(log, INCOMPLETE_SUFFIX))
+                        (void)on_entry(
+                                user, &(struct trash_entry){.path = "", .deleted_ns = minute_end_ns(minute)});
+                else if (minute && !error)
                         error = read_log(trash, log, top, on_entry, user);
         }
-        free(names);
         return error;
 }

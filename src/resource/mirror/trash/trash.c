@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -108,11 +109,8 @@ static void queue_clear(struct trash_queue *q)
 /* Returns the number of bytes that a file or directory counts toward the trash's size limit. */
 static int64_t entry_charged_bytes(const struct stat *st)
 {
-        int64_t bytes = st->st_blocks * 512;
-
-        return S_ISDIR(st->st_mode)              ? TRASH_DIRECTORY_CHARGED_BYTES
-               : bytes > ENTRY_CHARGED_BYTES_MIN ? bytes
-                                                 : ENTRY_CHARGED_BYTES_MIN;
+        return S_ISDIR(st->st_mode) ? TRASH_DIRECTORY_CHARGED_BYTES
+                                    : MAX(st->st_blocks * 512, ENTRY_CHARGED_BYTES_MIN);
 }
 
 /* Returns the index in trash_usage.share to which a deleted file is charged. The index is a hash of the
@@ -155,13 +153,6 @@ static void usage_subtract(struct trash_usage *u, const char *id, const struct s
 
         u->bytes = u->bytes > cost ? u->bytes - cost : 0;
         s->bytes = s->bytes > cost ? s->bytes - cost : 0;
-}
-
-static void usage_merge(struct trash_usage *to, const struct trash_usage *from)
-{
-        to->bytes += from->bytes;
-        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
-                add_to_share(&to->share[i], from->share[i].bytes, from->share[i].oldest_minute);
 }
 
 static void usage_clear(struct trash_usage *u)
@@ -360,9 +351,8 @@ static bool has_free_space(const struct trash *t, uint64_t bytes)
         uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / FREE_SPACE_RESERVE_DIVISOR,
                  inodes = fs.f_files / FREE_SPACE_RESERVE_DIVISOR;
         uint64_t available = (uint64_t)fs.f_bavail * fs.f_frsize;
-        return (fs.f_blocks == 0 ||
-                available >= bytes + (reserve < FREE_SPACE_RESERVE_MAX ? reserve : FREE_SPACE_RESERVE_MAX)) &&
-               fs.f_favail >= (inodes < FREE_INODE_RESERVE_MAX ? inodes : FREE_INODE_RESERVE_MAX);
+        return (fs.f_blocks == 0 || available >= bytes + MIN(reserve, FREE_SPACE_RESERVE_MAX)) &&
+               fs.f_favail >= MIN(inodes, FREE_INODE_RESERVE_MAX);
 }
 
 /* --- Removing the oldest entries --- */
@@ -422,12 +412,10 @@ static bool evict_entry(struct trash *t, size_t share, int64_t cost)
  * that other threads can work between the calls. */
 static bool remove_one_if_needed(struct trash *t, int64_t until_ns, int64_t limit, uint64_t bytes)
 {
-        pthread_mutex_lock(&t->lock);
+        LOCK_SCOPE(&t->lock);
         bool urgent = t->dir != -1 && t->oldest_ns != INT64_MAX &&
                       (t->used.bytes > limit || !has_free_space(t, bytes));
-        bool removed = urgent ? evict_entry(t, 0, 0) : remove_oldest(t, until_ns);
-        pthread_mutex_unlock(&t->lock);
-        return removed;
+        return urgent ? evict_entry(t, 0, 0) : remove_oldest(t, until_ns);
 }
 
 void trash_reclaim_space(struct trash *t, uint64_t bytes)
@@ -448,11 +436,10 @@ void trash_shrink_share(struct trash *t, const char *path, uid_t uid)
 {
         struct trash_share *share = &t->used.share[share_index(path, &(struct stat){.st_uid = uid})];
 
-        pthread_mutex_lock(&t->lock);
+        LOCK_SCOPE(&t->lock);
         for (int64_t half = share->bytes / 2; t->dir != -1 && share->bytes > half;)
                 if (!usage_evict_from_share(&t->used, t->dir, share))
                         break;
-        pthread_mutex_unlock(&t->lock);
 }
 
 static bool count_entry_usage(void *user, const struct trash_entry *e)
@@ -466,11 +453,10 @@ static bool count_entry_usage(void *user, const struct trash_entry *e)
 static void recount_used_space_if_due(struct trash *t)
 {
         pthread_mutex_lock(&t->lock);
-        int dir = t->dir != -1 && clock_now_ns(CLOCK_REALTIME) >= t->recount_ns
-                          ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0)
-                          : -1;
+        int64_t now = clock_now_ns(CLOCK_REALTIME);
+        auto_close int dir = t->dir != -1 && now >= t->recount_ns ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0) : -1;
         if (dir != -1) {
-                t->recount_ns = clock_now_ns(CLOCK_REALTIME) + RECOUNT_INTERVAL_NS;
+                t->recount_ns = now + RECOUNT_INTERVAL_NS;
                 usage_clear(&t->added);
         }
         pthread_mutex_unlock(&t->lock);
@@ -478,15 +464,15 @@ static void recount_used_space_if_due(struct trash *t)
                 return;
         struct trash_usage total = {0};
         (void)trash_walk(dir, "", "", count_entry_usage, &total);
-        close(dir);
-        pthread_mutex_lock(&t->lock);
+        LOCK_SCOPE(&t->lock);
         usage_clear(&t->used);
-        usage_merge(&t->used, &total);
-        usage_merge(&t->used, &t->added);
+        t->used = total;
+        t->used.bytes += t->added.bytes;
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
+                add_to_share(&t->used.share[i], t->added.share[i].bytes, t->added.share[i].oldest_minute);
         t->skip_through[0] = t->minute[0] = '\0';
         t->oldest_ns = 0;
         queue_clear(&t->queue);
-        pthread_mutex_unlock(&t->lock);
 }
 
 static void *run_cleanup_thread(void *user)
@@ -604,8 +590,7 @@ static int open_dir_in_current_generation(struct trash *t, const struct entry_or
 
         trash_format_generation(now, digit, generation);
         text_format(id, ITEM_PATH_SIZE, "%s%s%s", generation, dir[0] ? "/" : "", dir);
-        if (t->oldest_ns > now / 60 * 60 * NS_PER_SECOND)
-                t->oldest_ns = now / 60 * 60 * NS_PER_SECOND;
+        t->oldest_ns = MIN(t->oldest_ns, now / 60 * 60 * NS_PER_SECOND);
         if (strcmp(generation, t->skip_through) <= 0)
                 t->skip_through[0] = '\0';
         /* A directory that is queued for removal may gain entries here, and its removal then fails. Claim
@@ -613,13 +598,6 @@ static int open_dir_in_current_generation(struct trash *t, const struct entry_or
          * remove. */
         t->made_progress = true;
         return trash_make_directories(t->dir, o->tree, id, init_parent_directory, o);
-}
-
-static int copy_file_to(int at, const char *file, int dir, const char *name)
-{
-        auto_close int from = tree_open_entry(at, file);
-
-        return from < 0 ? -EOPNOTSUPP : entry_copy_file(from, dir, name, COPY_BYTES_MAX);
 }
 
 /* Moves or copies the file into the trash directory for the current minute and `digit`. Fails if the path
@@ -641,8 +619,10 @@ static int store_file(struct trash *t, const struct entry_origin *o, int digit, 
                 subtract_usage(t, id, &st);
         if (!copy)
                 error = renameat2(at, file, fd, name, RENAME_NOREPLACE) == -1 ? -errno : 0;
-        if (error == -EXDEV)
-                error = copy_file_to(at, file, fd, name);
+        if (error == -EXDEV) {
+                auto_close int from = tree_open_entry(at, file);
+                error = from < 0 ? -EOPNOTSUPP : entry_copy_file(from, fd, name, COPY_BYTES_MAX);
+        }
         if (!error)
                 record_owners(t, o, id);
         if (!error && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
@@ -683,7 +663,7 @@ bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_m
 
         if (fstatat(at, file, &st, AT_SYMLINK_NOFOLLOW) == -1)
                 return false;
-        pthread_mutex_lock(&t->lock);
+        LOCK_SCOPE(&t->lock);
         if (make_space_for_entry(t, tree, path, &st))
                 for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(error); digit++)
                         error = store_file(t, &o, digit, at, file, path, copy);
@@ -691,7 +671,6 @@ bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_m
                 (void)unlinkat(at, file, 0); /* The record may need this space. */
                 trash_dropped_add(t->dir, path, clock_now_ns(CLOCK_REALTIME), item_timespec_ns(&st.st_mtim));
         }
-        pthread_mutex_unlock(&t->lock);
         return !error;
 }
 
@@ -702,11 +681,10 @@ void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct
         char id[ITEM_PATH_SIZE];
         auto_close int fd = -EEXIST;
 
-        pthread_mutex_lock(&t->lock);
+        LOCK_SCOPE(&t->lock);
         if (make_space_for_entry(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
                 for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(fd); digit++)
                         fd = open_dir_in_current_generation(t, &o, digit, path, id);
         if (fd >= 0)
                 store_directory_attributes(t, &o, fd, id, is, TRASH_DELETED_XATTR);
-        pthread_mutex_unlock(&t->lock);
 }
