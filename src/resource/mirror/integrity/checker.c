@@ -127,9 +127,7 @@ static bool matches_manifest_row(const struct mirror_tree *t, int fd, const stru
 {
         struct stat st;
 
-        return r->ctime != 0 && tree_stat(t, fd, "", &st) == 0 && S_ISREG(st.st_mode) &&
-               st.st_ino == r->inode && item_timespec_ns(&st.st_ctim) == r->ctime &&
-               (uint64_t)st.st_size == r->item.size;
+        return tree_stat(t, fd, "", &st) == 0 && scan_is_unchanged(r, &st);
 }
 
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r)

@@ -51,69 +51,67 @@ static bool is_certain_damage(struct scan *l, int at, const char *name, bool lin
         return damage_filter_is_unwritten(l, fd, linked) && corrupt;
 }
 
-static bool find_new_damage(struct scan *l, int fd, const char *name, const struct stat *st,
-                            const struct item *is, struct damaged_file *ret)
+static bool find_new_damage(struct scan *l, const struct scan_target *t, struct damaged_file *ret)
 {
-        bool found = false, linked = st->st_nlink > 1;
+        bool found = false, linked = t->st.st_nlink > 1;
         uint8_t previous[MIRROR_HASH_SIZE];
 
         /* Damage cannot be proved without file events. If the mtime equals the ctime, the last change was a
          * write, which explains the new content. */
-        if (!l->file_events || is->mtime == item_timespec_ns(&st->st_ctim))
+        if (!l->file_events || t->item->mtime == item_timespec_ns(&t->st.st_ctim))
                 return false;
-        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, st->st_ino)) {
-                if (item_same_content(&c.row.item, is))
+        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, t->st.st_ino)) {
+                if (item_same_content(&c.row.item, t->item))
                         return false;
-                if (c.row.ctime != 0 && c.row.item.size == is->size && c.row.item.mtime == is->mtime) {
+                if (c.row.ctime != 0 && c.row.item.size == t->item->size &&
+                    c.row.item.mtime == t->item->mtime) {
                         found = true;
                         linked |= c.row.item.hard_link_id != 0;
                         memcpy(previous, c.row.item.hash, MIRROR_HASH_SIZE);
                 }
         }
-        if (!found || !is_certain_damage(l, fd, name, linked))
+        if (!found || !is_certain_damage(l, t->dir_fd, t->name, linked))
                 return false;
-        *ret = (struct damaged_file){.inode = st->st_ino,
-                                     .mtime = is->mtime,
-                                     .size = is->size,
+        *ret = (struct damaged_file){.inode = t->st.st_ino,
+                                     .mtime = t->item->mtime,
+                                     .size = t->item->size,
                                      .kind = DAMAGE_CORRUPT,
                                      .automatic = true};
         memcpy(ret->recorded, previous, MIRROR_HASH_SIZE);
-        memcpy(ret->found, is->hash, MIRROR_HASH_SIZE);
+        memcpy(ret->found, t->item->hash, MIRROR_HASH_SIZE);
         return true;
 }
 
 /* Returns true if the file is already listed as damaged, with the same size and the same mismatching hash.
  * After a rebuild of the manifest, an unchanged ctime suffices instead of the hash. The scan then rereads
  * every file, and damaged data can read differently each time. */
-static bool is_known_damage(struct scan *l, const struct stat *st, const struct item *is,
-                            struct damaged_file *ret)
+static bool is_known_damage(struct scan *l, const struct scan_target *t, struct damaged_file *ret)
 {
-        return damage_get(st->st_ino, ret) && ret->size == is->size &&
-               (memcmp(ret->found, is->hash, MIRROR_HASH_SIZE) == 0 ||
-                (ret->ctime == item_timespec_ns(&st->st_ctim) &&
+        return damage_get(t->st.st_ino, ret) && ret->size == t->item->size &&
+               (memcmp(ret->found, t->item->hash, MIRROR_HASH_SIZE) == 0 ||
+                (ret->ctime == item_timespec_ns(&t->st.st_ctim) &&
                  manifest_get_number(l->manifest, "rebuilt") != 0));
 }
 
-void damage_filter_check_content(struct scan *l, int fd, const char *dir, const char *name,
-                                 const struct stat *st, bool at_rest, struct item *is)
+void damage_filter_check_content(struct scan *l, const struct scan_target *t)
 {
         struct damaged_file d;
-        bool known = is_known_damage(l, st, is, &d);
+        bool known = is_known_damage(l, t, &d);
 
-        if ((!known && (!at_rest || !find_new_damage(l, fd, name, st, is, &d))) ||
-            !item_path_join(dir, name, d.path))
+        if ((!known && (t->ctime == 0 || !find_new_damage(l, t, &d))) ||
+            !item_path_join(t->dir, t->name, d.path))
                 return;
         /* So far it was unclear whether the file or its recorded checksum is right. An operator confirms the
          * file by changing its mtime, for example with `touch`. Its content is then sent to the replicas
          * automatically. */
-        if (l->timeline && d.kind == DAMAGE_AMBIGUOUS && d.mtime != is->mtime) {
+        if (l->timeline && d.kind == DAMAGE_AMBIGUOUS && d.mtime != t->item->mtime) {
                 d.kind = DAMAGE_MANIFEST_WRONG;
                 d.automatic = true;
                 d.failure[0] = '\0';
         }
-        d.ctime = item_timespec_ns(&st->st_ctim);
-        d.mtime = is->mtime;
-        memcpy(is->hash, d.recorded, MIRROR_HASH_SIZE);
+        d.ctime = item_timespec_ns(&t->st.st_ctim);
+        d.mtime = t->item->mtime;
+        memcpy(t->item->hash, d.recorded, MIRROR_HASH_SIZE);
         (void)damage_put(&d);
         if (!known)
                 log_warning(
@@ -121,21 +119,20 @@ void damage_filter_check_content(struct scan *l, int fd, const char *dir, const 
                         l->tree->path, text_sanitize(d.path));
 }
 
-bool damage_filter_check_unreadable(int fd, const char *dir, const char *name, const struct stat *st,
-                                    struct item *is)
+bool damage_filter_check_unreadable(const struct scan_target *t)
 {
         struct damaged_file d;
 
-        if (!S_ISREG(st->st_mode) || !damage_get(st->st_ino, &d) || d.size != (uint64_t)st->st_size ||
-            d.mtime != item_timespec_ns(&st->st_mtim) || !item_path_join(dir, name, d.path))
+        if (!S_ISREG(t->st.st_mode) || !damage_get(t->st.st_ino, &d) || d.size != (uint64_t)t->st.st_size ||
+            d.mtime != item_timespec_ns(&t->st.st_mtim) || !item_path_join(t->dir, t->name, d.path))
                 return false;
-        auto_close int file = tree_open_entry(fd, name);
-        if (file < 0 || tree_get_xattrs(file, &is->extra, &is->extra_size) < 0)
+        auto_close int file = tree_open_entry(t->dir_fd, t->name);
+        if (file < 0 || tree_get_xattrs(file, &t->item->extra, &t->item->extra_size) < 0)
                 return false;
-        is->type = ITEM_FILE;
-        is->size = d.size;
-        memcpy(is->hash, d.recorded, MIRROR_HASH_SIZE);
-        d.ctime = item_timespec_ns(&st->st_ctim);
+        t->item->type = ITEM_FILE;
+        t->item->size = d.size;
+        memcpy(t->item->hash, d.recorded, MIRROR_HASH_SIZE);
+        d.ctime = item_timespec_ns(&t->st.st_ctim);
         (void)damage_put(&d);
         return true;
 }
@@ -171,15 +168,14 @@ static bool preserve_intact_version(struct scan *l, uint64_t inode, const struct
         return found;
 }
 
-bool damage_filter_must_delay_change(struct scan *l, const struct manifest_row *old, const struct stat *st,
-                                     const struct item *is)
+bool damage_filter_must_delay_change(struct scan *l, const struct scan_target *t)
 {
         if (!l->timeline || damage_count() == 0)
                 return false;
-        bool supersedes = preserve_intact_version(l, st->st_ino, is);
+        bool supersedes = preserve_intact_version(l, t->st.st_ino, t->item);
         /* The damaged file may also have been replaced by a new inode, as `sed -i` does. */
-        if (old && old->item.type == ITEM_FILE && old->inode != st->st_ino)
-                supersedes |= preserve_intact_version(l, old->inode, is);
+        if (t->old && t->old->item.type == ITEM_FILE && t->old->inode != t->st.st_ino)
+                supersedes |= preserve_intact_version(l, t->old->inode, t->item);
         if (!supersedes || l->is_initial)
                 return false;
         l->needs_new_timeline = true;

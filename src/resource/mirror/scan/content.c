@@ -141,33 +141,32 @@ static void fill_item_from_stat(const struct stat *st, struct item *i)
 
 /* Reads a file that keeps changing, up to its current size. The file is read twice, and both hashes must
  * match. This succeeds for a file that only grows. */
-static enum content_result read_busy_file(struct scan *l, int fd, const char *dir, const char *name,
-                                          struct item *i, int64_t *ret_ctime)
+static enum content_result read_busy_file(struct scan *l, struct scan_target *t)
 {
         uint8_t again[MIRROR_HASH_SIZE];
         int64_t began = clock_now_ns(CLOCK_MONOTONIC);
         struct stat st;
         uint64_t n = 0, m = 0;
 
-        if (fstat(fd, &st) == -1)
+        if (fstat(t->fd, &st) == -1)
                 return CONTENT_ERROR;
-        fill_item_from_stat(&st, i);
-        bool unchanged = hash_file(l, fd, i->size, i->hash, &n) == 0 &&
-                         hash_file(l, fd, i->size, again, &m) == 0 && n == m &&
-                         memcmp(i->hash, again, MIRROR_HASH_SIZE) == 0;
+        fill_item_from_stat(&st, t->item);
+        bool unchanged = hash_file(l, t->fd, t->item->size, t->item->hash, &n) == 0 &&
+                         hash_file(l, t->fd, t->item->size, again, &m) == 0 && n == m &&
+                         memcmp(t->item->hash, again, MIRROR_HASH_SIZE) == 0;
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         /* Make scans skip the file for a while even if the hashes differ. Otherwise a large file that is
          * rewritten in place would be read continuously. */
-        busy_files_start_cooldown(l->busy_files, dir, name, now, now - began);
+        busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, now - began);
         if (!unchanged) {
                 text_format(
                         l->skipped_text, sizeof(l->skipped_text),
                         "%s%s%s is modified again each time haven reads it, so haven cannot get a consistent copy yet. If this persists, exclude the file from the mirror",
-                        dir, dir[0] ? "/" : "", name);
+                        t->dir, t->dir[0] ? "/" : "", t->name);
                 return CONTENT_DEFERRED;
         }
-        i->size = n;
-        *ret_ctime = 0;
+        t->item->size = n;
+        t->ctime = 0;
         return CONTENT_OK;
 }
 
@@ -190,69 +189,70 @@ bool content_has_writer(int fd)
         return detect_writer(fd) == WRITER_PRESENT;
 }
 
-/* Reads a file that is expected not to change. `*ret_ctime` is 0 if a writer may still be active; closing the
+/* Reads a file that is expected not to change. `t->ctime` is 0 if a writer may still be active; closing the
  * file then causes a file event, and the file is read again.
  *
- * `seen` is the inode that the name had a moment ago. If another file has taken the name since, the result is
+ * `t->st` has the inode that the name had a moment ago. If another file has taken the name since, the result is
  * CONTENT_DEFERRED. Otherwise the new file's content would be recorded for the old inode, which has moved
  * elsewhere and may have the same timestamp (mirror rule M5). */
-static enum content_result read_stable_file(struct scan *l, int fd, uint64_t seen, struct item *i,
-                                            int64_t *ret_ctime)
+static enum content_result read_stable_file(struct scan *l, struct scan_target *t)
 {
         struct stat before, after;
 
-        if (tree_stat(l->tree, fd, "", &before) == -1)
+        if (tree_stat(l->tree, t->fd, "", &before) == -1)
                 return CONTENT_ERROR;
-        if (before.st_ino != seen)
+        if (before.st_ino != t->st.st_ino)
                 return CONTENT_DEFERRED;
         /* Check for writers only after the stat. A write() that began before the stat has then either
  * finished, or its process still has the file open and is detected. */
-        enum writer_state writer = detect_writer(fd);
+        enum writer_state writer = detect_writer(t->fd);
         if (is_recently_changed(item_timespec_ns(&before.st_ctim)) &&
             (writer != WRITER_NONE || !has_fine_timestamps))
                 return CONTENT_DEFERRED;
         /* Start writeback, so that the next write through a mapping updates the timestamp. */
         if (writer != WRITER_NONE)
-                (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-        fill_item_from_stat(&before, i);
+                (void)sync_file_range(t->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+        fill_item_from_stat(&before, t->item);
         bool written =
                 writer == WRITER_PRESENT &&
                 clock_now_ns(CLOCK_REALTIME) - item_timespec_ns(&before.st_ctim) < WRITE_DURATION_MAX_NS;
-        uint64_t n = i->size;
-        int error = reread_get_hash(l, &before, i->hash) ? 0 : hash_file(l, fd, i->size, i->hash, &n);
+        uint64_t n = t->item->size;
+        int error = reread_get_hash(l, &before, t->item->hash)
+                            ? 0
+                            : hash_file(l, t->fd, t->item->size, t->item->hash, &n);
         if (error && error != -ECANCELED) {
                 errno = -error;
                 return CONTENT_ERROR;
         }
-        if (error || n != i->size || fstat(fd, &after) == -1 ||
+        if (error || n != t->item->size || fstat(t->fd, &after) == -1 ||
             item_timespec_ns(&after.st_ctim) != item_timespec_ns(&before.st_ctim))
                 return CONTENT_DEFERRED;
-        *ret_ctime = written ? 0 : item_timespec_ns(&before.st_ctim);
+        t->ctime = written ? 0 : item_timespec_ns(&before.st_ctim);
         return CONTENT_OK;
 }
 
 /* Reads a file that has only grown, even while it is being written (mirror rule M25). Returns false if the
  * file must be read in the normal way. */
-static bool read_appended_file(struct scan *l, int fd, const char *dir, const char *name, uint64_t seen,
-                               struct item *i, int64_t *ret_ctime)
+static bool read_appended_file(struct scan *l, struct scan_target *t)
 {
         struct stat before, after;
 
-        if (tree_stat(l->tree, fd, "", &before) == -1 || before.st_ino != seen ||
+        if (tree_stat(l->tree, t->fd, "", &before) == -1 || before.st_ino != t->st.st_ino ||
             before.st_size < LARGE_FILE_BYTES)
                 return false;
         int64_t ctime = item_timespec_ns(&before.st_ctim);
-        bool closed = detect_writer(fd) == WRITER_NONE,
+        bool closed = detect_writer(t->fd) == WRITER_NONE,
              fresh = is_recently_changed(ctime) && (!closed || !has_fine_timestamps);
-        if (fresh && !busy_files_record_deferral(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC), 0))
+        if (fresh &&
+            !busy_files_record_deferral(l->busy_files, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC), 0))
                 /* The file has just changed. Postpone the read, because the writer may be about to finish. */
                 return false;
-        if (!growing_files_hash(l, fd, dir, name, &before, i->hash))
+        if (!growing_files_hash(l, t, &before))
                 return false;
-        fill_item_from_stat(&before, i);
-        *ret_ctime = closed && !fresh && fstat(fd, &after) == 0 && item_timespec_ns(&after.st_ctim) == ctime
-                             ? ctime
-                             : 0;
+        fill_item_from_stat(&before, t->item);
+        t->ctime = closed && !fresh && fstat(t->fd, &after) == 0 && item_timespec_ns(&after.st_ctim) == ctime
+                           ? ctime
+                           : 0;
         return true;
 }
 
@@ -293,61 +293,57 @@ enum content_result content_report_error(struct scan *l, const char *dir, const 
 }
 
 /* Reads a large file, which is postponed or hashed in slices if it is new (primary/upload.h). */
-static enum content_result read_large_file(struct scan *l, int fd, const char *dir, const char *name,
-                                           uint64_t seen, struct item *i, int64_t *ret_ctime)
+static enum content_result read_large_file(struct scan *l, struct scan_target *t)
 {
         enum content_result r;
         struct stat st;
 
-        if (!l->timeline || tree_stat(l->tree, fd, "", &st) == -1 || st.st_ino != seen ||
-            !upload_read_file(l, fd, dir, name, &st, &r, i->hash))
-                return read_stable_file(l, fd, seen, i, ret_ctime);
-        fill_item_from_stat(&st, i);
-        *ret_ctime = item_timespec_ns(&st.st_ctim);
+        if (!l->timeline || tree_stat(l->tree, t->fd, "", &st) == -1 || st.st_ino != t->st.st_ino ||
+            !upload_read_file(l, t->fd, t->dir, t->name, &st, &r, t->item->hash))
+                return read_stable_file(l, t);
+        fill_item_from_stat(&st, t->item);
+        t->ctime = item_timespec_ns(&st.st_ctim);
         return r;
 }
 
-enum content_result content_read_without_snapshot(struct scan *l, int file, const char *dir, const char *name,
-                                                  uint64_t seen, int64_t size, struct item *ret_item,
-                                                  int64_t *ret_ctime)
+enum content_result content_read_without_snapshot(struct scan *l, struct scan_target *t, int64_t size)
 {
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         bool is_small = size >= 0 && size < LARGE_FILE_BYTES;
-        bool grown = !is_small && read_appended_file(l, file, dir, name, seen, ret_item, ret_ctime);
+        bool grown = !is_small && read_appended_file(l, t);
         enum content_result r = grown       ? CONTENT_OK
-                                : !is_small ? read_large_file(l, file, dir, name, seen, ret_item, ret_ctime)
-                                            : read_stable_file(l, file, seen, ret_item, ret_ctime);
+                                : !is_small ? read_large_file(l, t)
+                                            : read_stable_file(l, t);
         int64_t took = clock_now_ns(CLOCK_MONOTONIC) - now;
-        if (r == CONTENT_OK && *ret_ctime == 0 && (grown || took > SLOW_READ_NS))
-                busy_files_start_cooldown(l->busy_files, dir, name, now + took, took);
+        if (r == CONTENT_OK && t->ctime == 0 && (grown || took > SLOW_READ_NS))
+                busy_files_start_cooldown(l->busy_files, t->dir, t->name, now + took, took);
         else if (r == CONTENT_OK)
-                busy_files_remove(l->busy_files, dir, name);
-        else if (r == CONTENT_DEFERRED && busy_files_record_deferral(l->busy_files, dir, name, now, 0) &&
-                 !scan_is_stopped(l))
-                r = read_busy_file(l, file, dir, name, ret_item, ret_ctime);
+                busy_files_remove(l->busy_files, t->dir, t->name);
+        else if (r == CONTENT_DEFERRED &&
+                 busy_files_record_deferral(l->busy_files, t->dir, t->name, now, 0) && !scan_is_stopped(l))
+                r = read_busy_file(l, t);
         return r;
 }
 
-enum content_result content_read_file(struct scan *l, int fd, const char *dir, const char *name,
-                                      uint64_t seen, struct item *ret_item, int64_t *ret_ctime)
+enum content_result content_read_file(struct scan *l, struct scan_target *t)
 {
-        auto_close int file = content_open(fd, name);
+        auto_close int file = content_open(t->dir_fd, t->name);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         if (file == -1)
-                return errno == ENOENT || errno == ELOOP ? CONTENT_GONE : content_report_error(l, dir, name);
+                return errno == ENOENT || errno == ELOOP ? CONTENT_GONE
+                                                         : content_report_error(l, t->dir, t->name);
         /* Only the primary skips the disk image of a running virtual machine. A replica reads the image, so
          * that local writes to it are detected and replaced by the primary's version. */
         if (l->timeline && detect_active_vm_image(file)) {
-                busy_files_start_cooldown(l->busy_files, dir, name, now, 0);
+                busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, 0);
                 return CONTENT_ACTIVE_VM_IMAGE;
         }
-        struct snapshot_target target = {
-                .dir_fd = fd, .fd = file, .dir = dir, .name = name, .expected_inode = seen};
-        enum content_result r = snapshot_read_file_or_copy(l, &target, ret_item, ret_ctime);
-        if (r == CONTENT_OK && tree_get_xattrs(file, &ret_item->extra, &ret_item->extra_size) < 0)
+        t->fd = file;
+        enum content_result r = snapshot_read_file_or_copy(l, t);
+        if (r == CONTENT_OK && tree_get_xattrs(file, &t->item->extra, &t->item->extra_size) < 0)
                 r = CONTENT_ERROR;
         if (r == CONTENT_OK && l->timeline)
-                attributes_report_unreplicated_fd(file, dir, name);
-        return r == CONTENT_ERROR ? content_report_error(l, dir, name) : r;
+                attributes_report_unreplicated_fd(file, t->dir, t->name);
+        return r == CONTENT_ERROR ? content_report_error(l, t->dir, t->name) : r;
 }

@@ -44,25 +44,19 @@ bool content_starts_with(struct scan *l, int fd, const char *name, const struct 
 
 /* Hashes the first `size` bytes of an open file. Returns 0 or a negative errno. */
 int content_hash(struct scan *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH_SIZE]);
-/* Works like content_read_file() for a file that is already open as `file`. Unlike content_read_file(), it
+/* Works like content_read_file() for a file that is already open as `t->fd`. Unlike content_read_file(), it
  * never reads a snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1
  * if unknown. For a small size, the function skips the checks for a growing or partly written file. */
-enum content_result content_read_without_snapshot(struct scan *l, int file, const char *dir, const char *name,
-                                                  uint64_t seen, int64_t size, struct item *ret_item,
-                                                  int64_t *ret_ctime);
+enum content_result content_read_without_snapshot(struct scan *l, struct scan_target *t, int64_t size);
 
-/* Reads the hash and metadata of the file `name` into `*ret_item`. The file is in the directory `dir`, which
- * is open as `fd`. `seen` is the expected inode; the result is CONTENT_DEFERRED if another file has taken the
- * name. `*ret_ctime` is the ctime for which the item is valid, or 0 if the file may still be changing. The
- * caller must free the item's `extra`. */
-enum content_result content_read_file(struct scan *l, int fd, const char *dir, const char *name,
-                                      uint64_t seen, struct item *ret_item, int64_t *ret_ctime);
+/* Reads the hash and metadata of a regular file into `t->item`, and sets `t->ctime`. The result is
+ * CONTENT_DEFERRED if another file has taken the name. The caller must release the item. */
+enum content_result content_read_file(struct scan *l, struct scan_target *t);
 
 /* --- reread.c --- */
 
 /* Returns true if the changed file has been queued, and must not be read now. */
-bool reread_postpone(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
-                     const struct stat *st);
+bool reread_postpone(struct scan *l, const struct scan_target *t);
 /* Lets the next scan examine more such files. Busy replicas would apply them before any newer change. */
 void reread_renew_budget(struct scan *l, bool replicas_are_busy);
 /* Returns a path set entry that must be scanned now. Each scan ends by calling this until it returns NULL. */
@@ -81,8 +75,7 @@ void reread_end(struct scan *l);
 
 /* Computes the hash of the first `st->st_size` bytes. Returns false if the file is small, has changed in
  * other ways than by appending, or cannot be read. */
-bool growing_files_hash(struct scan *l, int file, const char *dir, const char *name, const struct stat *st,
-                        uint8_t ret_hash[static MIRROR_HASH_SIZE]);
+bool growing_files_hash(struct scan *l, const struct scan_target *t, const struct stat *st);
 /* Stops watching for appends to all growing files, and closes their fanotify descriptors. */
 void growing_files_unwatch_all(void);
 

@@ -191,26 +191,27 @@ static bool hash_range(struct scan *l, int file, uint64_t from, uint64_t to,
 
 /* Hashes only the appended part, continuing from the cached hash state. Sets `*ret_untouched` if no program
  * has written to the old part. Returns false if the whole file must be read. */
-static bool hash_appended_part(struct scan *l, int file, const struct watched_file *g, const struct item *old,
-                               uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE], bool *ret_untouched)
+static bool hash_appended_part(struct scan *l, const struct scan_target *t, const struct watched_file *g,
+                               const struct item *old, uint64_t size, bool *ret_untouched)
 {
         uint8_t ending[TAIL_SIZE];
         bool hashed = !l->has_waiters && mirror_now_ms() - g->full_read_ms <= FULL_READ_INTERVAL_MS &&
                       hash_restore_state(l->hash, old->hash) &&
-                      hash_range(l, file, old->size, size, ret_hash);
+                      hash_range(l, t->fd, old->size, size, t->item->hash);
         bool continues = memcmp(g->hash, old->hash, MIRROR_HASH_SIZE) == 0 &&
-                         read_tail(file, old->size, ending) && memcmp(ending, g->tail, TAIL_SIZE) == 0;
+                         read_tail(t->fd, old->size, ending) && memcmp(ending, g->tail, TAIL_SIZE) == 0;
 
         /* Call append_watch_is_append_only() after reading, so that its answer covers the data just read.
          * Call it even if the whole file must be read anyway, because the call discards the old write events,
          * which must not affect the next check. */
-        *ret_untouched = append_watch_is_append_only(g->watch_fd, file) && continues;
+        *ret_untouched = append_watch_is_append_only(g->watch_fd, t->fd) && continues;
         return *ret_untouched && hashed;
 }
 
 /* Records possible damage if the old part of a log has changed although the log was only appended to (mirror
  * rule M27). A write through a memory mapping could also explain the change. */
-static void record_suspected_damage(struct scan *l, int file, const char *dir, const struct manifest_row *old)
+static void record_suspected_damage(struct scan *l, const struct scan_target *t,
+                                    const struct manifest_row *old)
 {
         struct damaged_file d = {.inode = old->inode,
                                  .mtime = old->item.mtime,
@@ -218,66 +219,65 @@ static void record_suspected_damage(struct scan *l, int file, const char *dir, c
                                  .kind = DAMAGE_AMBIGUOUS};
 
         memcpy(d.recorded, old->item.hash, MIRROR_HASH_SIZE);
-        if (item_path_join(dir, old->name, d.path) && content_hash(l, file, d.size, d.found) == 0 &&
+        if (item_path_join(t->dir, old->name, d.path) && content_hash(l, t->fd, d.size, d.found) == 0 &&
             memcmp(d.found, d.recorded, MIRROR_HASH_SIZE) != 0)
                 (void)damage_put(&d);
 }
 
 /* Hashes the whole file, and verifies that it has only grown. The old part must still have its recorded hash.
  * The new part must hash identically before and after the full read. */
-static bool hash_whole_file(struct scan *l, int file, const struct item *old, uint64_t size,
-                            uint8_t ret_hash[static MIRROR_HASH_SIZE])
+static bool hash_whole_file(struct scan *l, const struct scan_target *t, const struct item *old,
+                            uint64_t size)
 {
         uint8_t before[MIRROR_HASH_SIZE], after[MIRROR_HASH_SIZE], beginning[MIRROR_HASH_SIZE];
 
         hash_begin(l->hash);
-        if (!hash_range(l, file, old->size, size, before))
+        if (!hash_range(l, t->fd, old->size, size, before))
                 return false;
         hash_begin(l->hash);
-        if (!hash_range(l, file, 0, old->size, beginning) ||
+        if (!hash_range(l, t->fd, 0, old->size, beginning) ||
             memcmp(beginning, old->hash, MIRROR_HASH_SIZE) != 0 ||
-            !hash_range(l, file, old->size, size, ret_hash))
+            !hash_range(l, t->fd, old->size, size, t->item->hash))
                 return false;
         hash_save_state(l->hash, old->hash);
         hash_begin(l->hash);
-        return hash_range(l, file, old->size, size, after) && memcmp(before, after, MIRROR_HASH_SIZE) == 0;
+        return hash_range(l, t->fd, old->size, size, after) && memcmp(before, after, MIRROR_HASH_SIZE) == 0;
 }
 
-static bool hash_grown_file(struct scan *l, int file, const struct stat *st, const char *dir,
-                            const struct manifest_row *row, uint8_t ret_hash[static MIRROR_HASH_SIZE])
+static bool hash_grown_file(struct scan *l, const struct scan_target *t, const struct stat *st,
+                            const struct manifest_row *row)
 {
         const struct item *old = &row->item;
         uint64_t size = (uint64_t)st->st_size;
-        struct watched_file *g = find_or_watch_file(file, st);
+        struct watched_file *g = find_or_watch_file(t->fd, st);
         uint8_t ending[TAIL_SIZE];
-        bool known = read_tail(file, size, ending), untouched = false;
-        bool appended = known && g && hash_appended_part(l, file, g, old, size, ret_hash, &untouched);
+        bool known = read_tail(t->fd, size, ending), untouched = false;
+        bool appended = known && g && hash_appended_part(l, t, g, old, size, &untouched);
 
         if (appended)
                 hash_save_state(l->hash, old->hash);
-        known = appended || (known && hash_whole_file(l, file, old, size, ret_hash));
+        known = appended || (known && hash_whole_file(l, t, old, size));
         if (!known && untouched)
-                record_suspected_damage(l, file, dir, row);
+                record_suspected_damage(l, t, row);
         if (g && !known)
                 unwatch_file(g);
         if (!g || !known)
                 return known;
-        memcpy(g->hash, ret_hash, MIRROR_HASH_SIZE);
+        memcpy(g->hash, t->item->hash, MIRROR_HASH_SIZE);
         memcpy(g->tail, ending, TAIL_SIZE);
         if (!appended)
                 g->full_read_ms = mirror_now_ms();
         return true;
 }
 
-bool growing_files_hash(struct scan *l, int file, const char *dir, const char *name, const struct stat *st,
-                        uint8_t ret_hash[static MIRROR_HASH_SIZE])
+bool growing_files_hash(struct scan *l, const struct scan_target *t, const struct stat *st)
 {
         uint64_t size = (uint64_t)st->st_size;
         auto_row struct manifest_row old = {0};
 
         if (!l->timeline || size < FILE_SIZE_MIN || st->st_nlink != 1 ||
-            !manifest_get(l->manifest, dir, name, &old))
+            !manifest_get(l->manifest, t->dir, t->name, &old))
                 return false;
         return old.item.type == ITEM_FILE && old.inode == st->st_ino && old.item.size < size &&
-               old.item.size >= size / 2 && hash_grown_file(l, file, st, dir, &old, ret_hash);
+               old.item.size >= size / 2 && hash_grown_file(l, t, st, &old);
 }

@@ -68,12 +68,12 @@ static bool is_renamed_from(const struct manifest_row *old, uint64_t size)
 
 /* Returns true if a large renamed file must be left to a later scan. The deletion of the old name must reach
  * the replicas together with the new name, and this scan cannot record that deletion. */
-static bool should_defer_rename(struct scan *l, const char *dir, const char *name, const struct stat *st)
+static bool should_defer_rename(struct scan *l, const struct scan_target *t)
 {
-        if (l->defer_renames && st->st_size >= APPLY_LARGE_FILE_BYTES && l->timeline && !l->after_promotion)
-                MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, st->st_ino))
-                        return (strcmp(c.dir, dir) != 0 || strcmp(c.row.name, name) != 0) &&
-                               is_renamed_from(&c.row, (uint64_t)st->st_size);
+        if (l->defer_renames && t->st.st_size >= APPLY_LARGE_FILE_BYTES && l->timeline && !l->after_promotion)
+                MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, t->st.st_ino))
+                        return (strcmp(c.dir, t->dir) != 0 || strcmp(c.row.name, t->name) != 0) &&
+                               is_renamed_from(&c.row, (uint64_t)t->st.st_size);
         return false;
 }
 
@@ -135,33 +135,32 @@ static uint64_t choose_hard_link_id(struct scan *l, const struct stat *st, uint6
         return (st->st_ino * 0x9E3779B97F4A7C15ULL ^ l->timeline) >> 1 | 1;
 }
 
-enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir, const char *name,
-                                         const struct stat *st, struct item *i, int64_t *ret_ctime)
+enum content_result hard_links_read_file(struct scan *l, struct scan_target *t)
 {
         auto_row struct manifest_row same = {0};
-        int64_t ctime = item_timespec_ns(&st->st_ctim);
+        int64_t ctime = item_timespec_ns(&t->st.st_ctim);
         enum content_result r = CONTENT_OK;
 
-        if (should_defer_rename(l, dir, name, st))
+        if (should_defer_rename(l, t))
                 return CONTENT_DEFERRED;
         /* A file need not be read if it is recorded in its present state under another name, for example after
  * its directory was moved. */
-        bool moved = manifest_first(manifest_find_by_inode_ctime(l->manifest, st->st_ino, ctime), &same);
-        uint64_t id = st->st_nlink < 2 ? 0 : choose_hard_link_id(l, st, same.item.hard_link_id);
-        if (moved && same.item.size == (uint64_t)st->st_size && item_copy(&same.item, i) == 0) {
-                *ret_ctime = ctime;
+        bool moved = manifest_first(manifest_find_by_inode_ctime(l->manifest, t->st.st_ino, ctime), &same);
+        uint64_t id = t->st.st_nlink < 2 ? 0 : choose_hard_link_id(l, &t->st, same.item.hard_link_id);
+        if (moved && same.item.size == (uint64_t)t->st.st_size && item_copy(&same.item, t->item) == 0) {
+                t->ctime = ctime;
                 if (l->timeline)
-                        attributes_report_unreplicated(fd, dir, name);
+                        attributes_report_unreplicated(t->dir_fd, t->dir, t->name);
         } else {
-                r = content_read_file(l, fd, dir, name, st->st_ino, i, ret_ctime);
+                r = content_read_file(l, t);
                 /* The file's other hard links have changed too, so queue those with outdated manifest rows
                  * for the next scan (mirror rule M5). This happens only when the file has stopped changing,
                  * and only for the first name that is read. */
-                if (r == CONTENT_OK && *ret_ctime != 0)
-                        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, st->st_ino))
+                if (r == CONTENT_OK && t->ctime != 0)
+                        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, t->st.st_ino))
                                 if (c.row.ctime != ctime)
                                         path_set_add_name(&l->rescan_paths, c.dir, c.row.name);
         }
-        i->hard_link_id = id;
+        t->item->hard_link_id = id;
         return r;
 }

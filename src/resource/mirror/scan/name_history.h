@@ -15,9 +15,8 @@ void name_history_record_new_name(struct scan *l, const char *dir, const struct 
 void name_history_record_unlink(struct scan *l, const char *dir, const struct manifest_row *r);
 
 /* Works like content_read_file(), but takes the content hash from another name of the file if possible, and
- * sets `i->hard_link_id`. */
-enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir, const char *name,
-                                         const struct stat *st, struct item *i, int64_t *ret_ctime);
+ * sets the item's `hard_link_id`. */
+enum content_result hard_links_read_file(struct scan *l, struct scan_target *t);
 
 /* --- Renames ---
  *

@@ -27,31 +27,31 @@ static bool seems_unwritten(const struct manifest_row *old, const struct stat *s
                (mtime != item_timespec_ns(&st->st_ctim) || mtime == item_timespec_ns(&st->st_atim));
 }
 
-bool reread_postpone(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
-                     const struct stat *st)
+bool reread_postpone(struct scan *l, const struct scan_target *t)
 {
         struct reread_queue *q = &l->reread;
         char path[ITEM_PATH_SIZE];
 
         if (!l->timeline || l->has_waiters || l->is_initial ||
-            item_timespec_ns(&st->st_ctim) < l->promoted_ns || !seems_unwritten(old, st) ||
-            !item_path_join(dir, name, path))
+            item_timespec_ns(&t->st.st_ctim) < l->promoted_ns || !seems_unwritten(t->old, &t->st) ||
+            !item_path_join(t->dir, t->name, path))
                 return false;
         /* A replica links a new name only if the old one is published with it. Further names cost no reading. */
-        if (old->item.hard_link_id ? old->item.size <= FILE_COST_BYTES : st->st_nlink > 1)
+        if (t->old->item.hard_link_id ? t->old->item.size <= FILE_COST_BYTES : t->st.st_nlink > 1)
                 return false;
-        if (q->current && strcmp(q->current, dir) == 0 && strcmp(path_set_entry_name(q->current), name) == 0)
+        if (q->current && strcmp(q->current, t->dir) == 0 &&
+            strcmp(path_set_entry_name(q->current), t->name) == 0)
                 return !q->is_due;
-        if (q->spent + old->item.size + FILE_COST_BYTES <= SCAN_BUDGET_BYTES / 2) {
-                q->spent += old->item.size + FILE_COST_BYTES;
+        if (q->spent + t->old->item.size + FILE_COST_BYTES <= SCAN_BUDGET_BYTES / 2) {
+                q->spent += t->old->item.size + FILE_COST_BYTES;
                 return false;
         }
         int64_t since = busy_files_get_change_time(l->busy_files, path, l->changes_since_ms);
         q->since_ms = since < reread_oldest_change(l) ? since : q->since_ms;
         if (q->files.count < QUEUED_FILES_MAX || q->is_due)
-                path_set_add_name(&q->files, dir, name);
+                path_set_add_name(&q->files, t->dir, t->name);
         else
-                path_set_add_dir(&q->dirs, dir);
+                path_set_add_dir(&q->dirs, t->dir);
         return !q->files.needs_full_scan && !q->dirs.needs_full_scan;
 }
 

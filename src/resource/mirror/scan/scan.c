@@ -165,36 +165,36 @@ static void handle_vanished_name(struct scan *l, const char *dir, struct manifes
 }
 
 /* Records a new or changed entry in the manifest. */
-static void record_change(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
-                          const struct item *is, const struct stat *st, int64_t ctime)
+static void record_change(struct scan *l, const struct scan_target *t)
 {
-        struct manifest_row r = {.name = (char *)name, .item = *is, .inode = st->st_ino, .ctime = ctime};
+        struct manifest_row r = {
+                .name = (char *)t->name, .item = *t->item, .inode = t->st.st_ino, .ctime = t->ctime};
 
         l->changes++;
         if (l->timeline) {
-                bool same = old && item_same_content(&old->item, is);
+                bool same = t->old && item_same_content(&t->old->item, t->item);
                 l->version++;
                 r.stamp = (struct version_stamp){.timeline = l->timeline, .version = l->version};
-                r.content_version = !same                            ? l->version
-                                    : is_from_other_timeline(l, old) ? 0
-                                                                     : old->content_version;
-                r.name_version = old && !is_from_other_timeline(l, old) ? old->name_version
-                                 : old                                  ? 0
-                                                                        : l->version;
+                r.content_version = !same                               ? l->version
+                                    : is_from_other_timeline(l, t->old) ? 0
+                                                                        : t->old->content_version;
+                r.name_version = t->old && !is_from_other_timeline(l, t->old) ? t->old->name_version
+                                 : t->old                                     ? 0
+                                                                              : l->version;
         }
-        if (old && old->inode != st->st_ino)
-                record_unlink(l, dir, old);
-        if (!old || old->inode != st->st_ino) {
-                name_history_record_new_name(l, dir, &r);
+        if (t->old && t->old->inode != t->st.st_ino)
+                record_unlink(l, t->dir, t->old);
+        if (!t->old || t->old->inode != t->st.st_ino) {
+                name_history_record_new_name(l, t->dir, &r);
                 scan_detect_rename(l, &r);
         }
-        if (old && !item_same_content(&old->item, is)) {
-                record_vanished_content(l, dir, old);
-                scan_record_replacement(l, old, &r);
-                if (old->item.type == ITEM_DIRECTORY)
-                        delete_rows_below(l, dir, name, is->type != ITEM_SKIPPED);
+        if (t->old && !item_same_content(&t->old->item, t->item)) {
+                record_vanished_content(l, t->dir, t->old);
+                scan_record_replacement(l, t->old, &r);
+                if (t->old->item.type == ITEM_DIRECTORY)
+                        delete_rows_below(l, t->dir, t->name, t->item->type != ITEM_SKIPPED);
         }
-        manifest_put(l->manifest, dir, &r);
+        manifest_put(l->manifest, t->dir, &r);
 }
 
 /* --- Scanning one name --- */
@@ -221,86 +221,71 @@ static enum content_result read_directory_xattrs(int fd, const char *name, struc
         return tree_get_xattrs(own, &i->extra, &i->extra_size) ? CONTENT_ERROR : CONTENT_OK;
 }
 
-/* Reads the current state of a directory entry into `*ret_item`. The item stays valid as long as the entry's
- * ctime equals `*ret_ctime`. That value is 0 if the entry may still change without getting a new ctime. For a
- * symbolic link, the ctime determines the order in which replicas apply the change (mirror rule M15). */
-static enum content_result read_entry(struct scan *l, int fd, const char *dir, const char *name,
-                                      const struct stat *st, struct item *ret_item, int64_t *ret_ctime)
-{
-        struct item i = {.mode = st->st_mode & 07777,
-                         .uid = st->st_uid,
-                         .gid = st->st_gid,
-                         .mtime = item_timespec_ns(&st->st_mtim)};
-        const char *why = scan_skip_reason(l, fd, dir, name, st);
-        enum content_result r = CONTENT_OK;
-
-        *ret_ctime = 0;
-        if (why) {
-                i = (struct item){.type = ITEM_SKIPPED};
-                scan_report_skipped(l, dir, name, why);
-        } else if (S_ISREG(st->st_mode)) {
-                r = hard_links_read_file(l, fd, dir, name, st, &i, ret_ctime);
-                if (r == CONTENT_ACTIVE_VM_IMAGE) {
-                        i = (struct item){.type = ITEM_SKIPPED, .size = ITEM_VM_IMAGE_MARKER};
-                        scan_report_skipped(l, dir, name, ACTIVE_VM_IMAGE_MESSAGE);
-                }
-        } else if (S_ISDIR(st->st_mode)) {
-                i.type = ITEM_DIRECTORY;
-                r = read_directory_xattrs(fd, name, &i);
-        } else {
-                i.type = ITEM_SYMLINK;
-                i.mode = 0777;
-                r = read_symlink_target(fd, name, &i);
-                /* Replicas apply changes in ctime order (mirror rule M15). */
-                *ret_ctime = item_timespec_ns(&st->st_ctim);
-        }
-        if (r == CONTENT_ERROR && damage_filter_check_unreadable(fd, dir, name, st, &i)) {
-                r = CONTENT_OK;
-                *ret_ctime = item_timespec_ns(&st->st_ctim);
-                if (l->timeline && i.type == ITEM_FILE)
-                        attributes_report_unreplicated(fd, dir, name);
-        }
-        if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
-                content_report_error(l, dir, name);
-        if (r == CONTENT_OK && l->timeline && i.type == ITEM_DIRECTORY)
-                attributes_report_unreplicated(fd, dir, name);
-        *ret_item = i;
-        return r;
-}
-
 /* Returns true if a change must wait, because the primary has begun without a full scan (mirror rule M38). A write
  * from before the promotion has destroyed a published content, which only a new timeline can declare (M9). */
-static bool must_await_full_scan(struct scan *l, const struct manifest_row *old, const struct stat *st,
-                                 const struct item *is)
+static bool must_await_full_scan(struct scan *l, const struct scan_target *t)
 {
         /* A commit to the log of an SQLite database shows only in the mtime of the item. */
-        bool lost = !l->is_initial && is->type == ITEM_FILE && is->mtime < l->promoted_ns &&
-                    item_timespec_ns(&st->st_ctim) < l->promoted_ns && old && old->item.type == ITEM_FILE &&
-                    old->inode == st->st_ino && !item_same_content(&old->item, is);
+        bool lost = !l->is_initial && t->item->type == ITEM_FILE && t->item->mtime < l->promoted_ns &&
+                    item_timespec_ns(&t->st.st_ctim) < l->promoted_ns && t->old &&
+                    t->old->item.type == ITEM_FILE && t->old->inode == t->st.st_ino &&
+                    !item_same_content(&t->old->item, t->item);
 
         l->needs_new_timeline |= lost;
         l->lost_before_promotion |= lost;
-        return lost || (l->after_restart && is->type == ITEM_SYMLINK && !(old && item_equal(&old->item, is)));
+        return lost || (l->after_restart && t->item->type == ITEM_SYMLINK &&
+                        !(t->old && item_equal(&t->old->item, t->item)));
 }
 
-/* Works like read_entry(), but also keeps corrupted file content from being replicated (mirror rule M27). */
-static enum content_result read_entry_filtering_damage(struct scan *l, int fd, const char *dir,
-                                                       const char *name, const struct manifest_row *old,
-                                                       const struct stat *st, struct item *ret_item,
-                                                       int64_t *ret_ctime)
+/* Reads the current state of a directory entry into `t->item`. */
+static enum content_result read_entry(struct scan *l, struct scan_target *t)
 {
-        enum content_result r = read_entry(l, fd, dir, name, st, ret_item, ret_ctime);
+        const char *why = scan_skip_reason(l, t);
+        enum content_result r = CONTENT_OK;
 
-        if (r != CONTENT_OK)
-                return r;
-        bool file = ret_item->type == ITEM_FILE;
-        if (file)
-                damage_filter_check_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
-        bool waits = file && damage_filter_must_delay_change(l, old, st, ret_item);
-        return waits || must_await_full_scan(l, old, st, ret_item) ? CONTENT_DEFERRED : CONTENT_OK;
+        *t->item = (struct item){.mode = t->st.st_mode & 07777,
+                                 .uid = t->st.st_uid,
+                                 .gid = t->st.st_gid,
+                                 .mtime = item_timespec_ns(&t->st.st_mtim)};
+        if (why) {
+                *t->item = (struct item){.type = ITEM_SKIPPED};
+                scan_report_skipped(l, t->dir, t->name, why);
+        } else if (S_ISREG(t->st.st_mode)) {
+                r = hard_links_read_file(l, t);
+                if (r == CONTENT_ACTIVE_VM_IMAGE) {
+                        *t->item = (struct item){.type = ITEM_SKIPPED, .size = ITEM_VM_IMAGE_MARKER};
+                        scan_report_skipped(l, t->dir, t->name, ACTIVE_VM_IMAGE_MESSAGE);
+                }
+        } else if (S_ISDIR(t->st.st_mode)) {
+                t->item->type = ITEM_DIRECTORY;
+                r = read_directory_xattrs(t->dir_fd, t->name, t->item);
+        } else {
+                t->item->type = ITEM_SYMLINK;
+                t->item->mode = 0777;
+                r = read_symlink_target(t->dir_fd, t->name, t->item);
+                /* Replicas apply changes in ctime order (mirror rule M15). */
+                t->ctime = item_timespec_ns(&t->st.st_ctim);
+        }
+        if (r == CONTENT_ERROR && damage_filter_check_unreadable(t)) {
+                r = CONTENT_OK;
+                t->ctime = item_timespec_ns(&t->st.st_ctim);
+                if (l->timeline && t->item->type == ITEM_FILE)
+                        attributes_report_unreplicated(t->dir_fd, t->dir, t->name);
+        }
+        if (r == CONTENT_ERROR && !S_ISREG(t->st.st_mode))
+                content_report_error(l, t->dir, t->name);
+        if (r == CONTENT_OK && l->timeline && t->item->type == ITEM_DIRECTORY)
+                attributes_report_unreplicated(t->dir_fd, t->dir, t->name);
+        if (r == CONTENT_OK && t->item->type == ITEM_FILE) {
+                /* Keep corrupted content from being replicated (mirror rule M27). */
+                damage_filter_check_content(l, t);
+                if (damage_filter_must_delay_change(l, t))
+                        return CONTENT_DEFERRED;
+        }
+        return r == CONTENT_OK && must_await_full_scan(l, t) ? CONTENT_DEFERRED : r;
 }
 
-static bool is_unchanged(const struct manifest_row *r, const struct stat *st)
+bool scan_is_unchanged(const struct manifest_row *r, const struct stat *st)
 {
         return r->ctime != 0 && r->ctime == item_timespec_ns(&st->st_ctim) && r->inode == st->st_ino &&
                S_ISREG(st->st_mode) && r->item.type == ITEM_FILE && r->item.size == (uint64_t)st->st_size;
@@ -317,16 +302,16 @@ static bool is_new_directory(const struct manifest_row *old, const struct stat *
 /* If a database directory has just been created, tells the replicas to delete the files in it and returns
  * true. Database directories are not replicated, but some files may have been sent before the directory was
  * recognized as one. */
-static bool delete_new_database_on_replicas(struct scan *l, int fd, const char *dir, const char *name,
-                                            const struct manifest_row *old)
+static bool delete_new_database_on_replicas(struct scan *l, const struct scan_target *t)
 {
         char path[ITEM_PATH_SIZE];
 
-        if (!l->timeline || !old || old->item.type != ITEM_DIRECTORY || !item_path_join(dir, name, path) ||
-            !detect_database_directory(fd, name) || !scan_has_only_new_files(l, path))
+        if (!l->timeline || !t->old || t->old->item.type != ITEM_DIRECTORY ||
+            !item_path_join(t->dir, t->name, path) || !detect_database_directory(t->dir_fd, t->name) ||
+            !scan_has_only_new_files(l, path))
                 return false;
-        delete_rows_below(l, dir, name, true);
-        path_set_add_name(&l->rescan_paths, dir, name);
+        delete_rows_below(l, t->dir, t->name, true);
+        path_set_add_name(&l->rescan_paths, t->dir, t->name);
         return true;
 }
 
@@ -348,17 +333,15 @@ static bool has_changed(const struct manifest_row *r, const struct stat *st)
                r->item.mtime != item_timespec_ns(&st->st_mtim);
 }
 
-static void recheck_attributes(struct scan *l, int fd, const char *dir, const char *name,
-                               const struct manifest_row *old, const struct stat *st)
+static void recheck_attributes(struct scan *l, struct scan_target *t)
 {
-        auto_item struct item is = {0};
-
         if (l->attributes_reviewed)
                 return;
+        t->ctime = t->old->ctime;
         if (!l->timeline)
-                attributes_retry(fd, name, &old->item);
-        else if (attributes_recheck(fd, dir, name, &old->item, &is))
-                record_change(l, dir, name, old, &is, st, old->ctime);
+                attributes_retry(t->dir_fd, t->name, &t->old->item);
+        else if (attributes_recheck(t->dir_fd, t->dir, t->name, &t->old->item, t->item))
+                record_change(l, t);
 }
 
 /* Used on a replica, where some properties may differ from the primary's without being a local change. For
@@ -378,9 +361,9 @@ static bool scan_name(struct scan *l, int fd, const char *dir, const char *name)
 static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name, struct manifest_row *old)
 {
         char database[ITEM_NAME_SIZE];
-        struct stat st;
         auto_item struct item is = {0};
-        int64_t ctime;
+        struct scan_target *t =
+                &(struct scan_target){.dir = dir, .name = name, .dir_fd = fd, .old = old, .item = &is};
 
         if (snapshot_handle_sqlite_sidecar(l, fd, dir, name, database)) {
                 if (old)
@@ -389,7 +372,7 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 return false;
         }
         l->files++;
-        if (tree_stat(l->tree, fd, name, &st) == -1) {
+        if (tree_stat(l->tree, fd, name, &t->st) == -1) {
                 l->errors += errno != ENOENT;
                 if (errno != ENOENT)
                         content_report_error(l, dir, name);
@@ -399,7 +382,7 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                         backlog_clear(BACKLOG_SCAN, dir, name);
                 return false;
         }
-        if (exclude_matches(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
+        if (exclude_matches(l->exclude, dir, name, S_ISDIR(t->st.st_mode))) {
                 /* The excluded entry has replaced one of another type (file or directory) that was
                  * replicated. */
                 if (old)
@@ -408,29 +391,29 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         }
         if (old && old->item.type == ITEM_SKIPPED && !l->timeline && old->stamp.timeline)
                 return false; /* The primary does not replicate this path. */
-        bool covered = !S_ISDIR(st.st_mode) && inner_mounts_contain(l, dir, name, false);
+        bool covered = !S_ISDIR(t->st.st_mode) && inner_mounts_contain(l, dir, name, false);
         if (old && !covered && old->missing)
                 manifest_update_inode(l->manifest, dir, name, old->inode, old->ctime);
-        if (old && !covered && is_unchanged(old, &st)) {
-                recheck_attributes(l, fd, dir, name, old, &st);
+        if (old && !covered && scan_is_unchanged(old, &t->st)) {
+                recheck_attributes(l, t);
                 return false;
         }
         /* A continuously written file is not read again during its cooldown (busy_files.h). This applies only
          * while the inode is the same. Another file that was moved to this name must be read, because its
          * content may exist nowhere else (mirror rule M6). */
         bool runs = old && old->item.type == ITEM_SKIPPED && old->item.size == ITEM_VM_IMAGE_MARKER;
-        if (old && !covered && (old->item.type == ITEM_FILE || runs) && old->inode == st.st_ino &&
+        if (old && !covered && (old->item.type == ITEM_FILE || runs) && old->inode == t->st.st_ino &&
             busy_files_in_cooldown(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
                 if (runs)
                         scan_report_skipped(l, dir, name, ACTIVE_VM_IMAGE_MESSAGE);
-                else if (snapshot_source_has_changed(l, fd, dir, name, has_changed(old, &st)))
+                else if (snapshot_source_has_changed(l, fd, dir, name, has_changed(old, &t->st)))
                         defer_change(l, dir, name, PENDING_BUSY);
                 path_set_add_name(&l->busy_paths, dir, name);
                 return false;
         }
-        if (old && reread_postpone(l, dir, name, old, &st))
+        if (old && reread_postpone(l, t))
                 return false;
-        switch (read_entry_filtering_damage(l, fd, dir, name, old, &st, &is, &ctime)) {
+        switch (read_entry(l, t)) {
         case CONTENT_ACTIVE_VM_IMAGE:
                 path_set_add_name(&l->busy_paths, dir, name);
                 /* Poll the disk image. When the VM closes the image, the file event may be reported for
@@ -450,17 +433,17 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         snapshot_drop_if_stale(l, dir, name, &is);
         if (is.type != ITEM_SKIPPED)
                 clear_skipped_report(l, dir, name);
-        if (is.type == ITEM_FILE && ctime == 0 && detect_disk_image(fd, name))
+        if (is.type == ITEM_FILE && t->ctime == 0 && detect_disk_image(fd, name))
                 scan_report_skipped(l, dir, name, IMAGE_IN_USE_MESSAGE);
         if (old && !l->timeline)
                 keep_primary_attributes(&old->item, &is);
-        if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, fd, dir, name, old))
+        if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, t))
                 return false;
-        bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &st);
+        bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &t->st);
         if (!old || !item_equal(&old->item, &is))
-                record_change(l, dir, name, old, &is, &st, ctime);
-        else if (ctime != old->ctime || st.st_ino != old->inode)
-                manifest_update_inode(l->manifest, dir, name, st.st_ino, ctime);
+                record_change(l, t);
+        else if (t->ctime != old->ctime || t->st.st_ino != old->inode)
+                manifest_update_inode(l->manifest, dir, name, t->st.st_ino, t->ctime);
         return goes_on;
 }
 

@@ -89,11 +89,25 @@ struct scan {
         char skipped_text[TREE_ERROR_SIZE];
 };
 
+/* The directory entry that a scan is examining. */
+struct scan_target {
+        const char *dir, *name;
+        int dir_fd, fd;                 /* `fd` is open only while a regular file is being read */
+        const struct manifest_row *old; /* the entry's row, or NULL */
+        struct stat st;                 /* the status when the examination began */
+        /* The state that was read. It stays valid as long as the entry's ctime equals `ctime`, which is 0 if the
+ * entry may still change without getting a new ctime. */
+        struct item *item;
+        int64_t ctime;
+};
+
 static inline bool scan_is_stopped(const struct scan *l)
 {
         return l->stop && atomic_load(l->stop);
 }
 
+/* Returns true if the row still describes the regular file with the status `st`. */
+bool scan_is_unchanged(const struct manifest_row *r, const struct stat *st);
 /* Scans the paths in the set `marks` and any new directories below them, and empties `marks`. Must be called
  * between manifest_begin() and manifest_commit(). */
 void scan_dirty_paths(struct scan *l, struct path_set *marks);

@@ -24,18 +24,17 @@
 static const char long_path_reason[] = "has a path of more than 4095 bytes and is not replicated";
 static const char special_file_reason[] = "is a socket, FIFO or device and is not replicated";
 
-const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, const char *name,
-                             const struct stat *st)
+const char *scan_skip_reason(const struct scan *l, const struct scan_target *t)
 {
-        if (strlen(dir) + strlen(name) + 2 > ITEM_PATH_SIZE)
+        if (strlen(t->dir) + strlen(t->name) + 2 > ITEM_PATH_SIZE)
                 return long_path_reason;
-        if (inner_mounts_contain(l, dir, name, S_ISDIR(st->st_mode)))
+        if (inner_mounts_contain(l, t->dir, t->name, S_ISDIR(t->st.st_mode)))
                 return MOUNT_POINT_MESSAGE;
-        if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode))
+        if (S_ISREG(t->st.st_mode) || S_ISLNK(t->st.st_mode))
                 return NULL;
-        if (!S_ISDIR(st->st_mode))
+        if (!S_ISDIR(t->st.st_mode))
                 return special_file_reason;
-        return detect_database_directory(fd, name) ? DATABASE_DIRECTORY_MESSAGE : NULL;
+        return detect_database_directory(t->dir_fd, t->name) ? DATABASE_DIRECTORY_MESSAGE : NULL;
 }
 
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why)

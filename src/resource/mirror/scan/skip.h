@@ -3,10 +3,8 @@
 
 #include "resource/mirror/scan/scan.h"
 
-/* Returns the reason why the entry `name` of the open directory `fd` is not replicated, or NULL if it is
- * replicated. */
-const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, const char *name,
-                             const struct stat *st);
+/* Returns the reason why the entry is not replicated, or NULL if it is replicated. */
+const char *scan_skip_reason(const struct scan *l, const struct scan_target *t);
 /* Returns true if the entry is a mount point that the setting `exclude` does not cover. */
 bool inner_mounts_contain(const struct scan *l, const char *dir, const char *name, bool is_directory);
 /* Reports that an entry is not replicated, both in the mirror's status and in the backlog (the list of

@@ -23,7 +23,7 @@
 
 struct read_context {
         struct scan *scan;
-        const struct snapshot_target *target;
+        struct scan_target *target;
         char path[ITEM_PATH_SIZE];
         bool is_sqlite;
         bool track_pages;
@@ -143,7 +143,7 @@ static int copy_and_hash(struct scan *l, const struct snapshot_job *job, struct 
 static bool take_snapshot(struct read_context *r)
 {
         struct scan *l = r->scan;
-        const struct snapshot_target *t = r->target;
+        struct scan_target *t = r->target;
         struct snapshot_job job = {.tree = l->tree,
                                    .dir = t->dir_fd,
                                    .fd = t->fd,
@@ -182,7 +182,7 @@ static bool take_snapshot(struct read_context *r)
 static enum content_result handle_snapshot_failure(struct read_context *r)
 {
         struct scan *l = r->scan;
-        const struct snapshot_target *t = r->target;
+        struct scan_target *t = r->target;
         struct snapshot_file *f = find_or_add_snapshot_entry(r);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
@@ -232,7 +232,7 @@ enum change_pattern { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
 static enum change_pattern classify_change_pattern(struct read_context *r)
 {
         struct scan *l = r->scan;
-        const struct snapshot_target *t = r->target;
+        struct scan_target *t = r->target;
         enum change_pattern change = CHANGE_IN_PLACE;
         struct manifest_row old;
 
@@ -242,7 +242,7 @@ static enum change_pattern classify_change_pattern(struct read_context *r)
                 return CHANGE_SLOW;
         if (!manifest_get(l->manifest, t->dir, t->name, &old))
                 return change;
-        if (old.item.type != ITEM_FILE || old.inode != t->expected_inode) {
+        if (old.item.type != ITEM_FILE || old.inode != t->st.st_ino) {
                 change = CHANGE_REPLACED;
         } else if (!r->is_sqlite && old.item.size > 0 && old.item.size < (uint64_t)r->state.file.st_size &&
                    content_starts_with(l, t->dir_fd, t->name, &old.item)) {
@@ -256,13 +256,12 @@ static enum change_pattern classify_change_pattern(struct read_context *r)
 /* Reads an ordinary file, or an SQLite database that had no journal or WAL to apply when the read began. */
 static enum content_result read_file(struct read_context *r)
 {
-        const struct snapshot_target *t = r->target;
+        struct scan_target *t = r->target;
         enum change_pattern change = classify_change_pattern(r);
 
         if (change == CHANGE_IN_PLACE && take_snapshot(r))
                 return CONTENT_OK;
-        enum content_result result = content_read_without_snapshot(
-                r->scan, t->fd, t->dir, t->name, t->expected_inode, r->state.file.st_size, r->item, r->ctime);
+        enum content_result result = content_read_without_snapshot(r->scan, t, r->state.file.st_size);
         bool torn = result == CONTENT_OK && r->is_sqlite && !sqlitedb_is_current(&r->state, t->fd);
         if (result == CONTENT_OK && !torn) {
                 record_direct_read(r, change == CHANGE_REPLACED);
@@ -278,7 +277,7 @@ static enum content_result read_file(struct read_context *r)
 /* Returns true if a large database has just had a commit, so that more can be expected (mirror rule M41). */
 static bool should_track_pages(const struct read_context *r)
 {
-        const struct snapshot_target *t = r->target;
+        struct scan_target *t = r->target;
         struct manifest_row old;
 
         if (clock_now_ns(CLOCK_REALTIME) - sqlitedb_mtime(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS * 1000000LL ||
@@ -288,14 +287,14 @@ static bool should_track_pages(const struct read_context *r)
                 return true;
         if (!manifest_get(r->scan->manifest, t->dir, t->name, &old))
                 return false;
-        bool written = old.inode == t->expected_inode && old.item.mtime != sqlitedb_mtime(&r->state);
+        bool written = old.inode == t->st.st_ino && old.item.mtime != sqlitedb_mtime(&r->state);
         manifest_row_destroy(&old);
         return written;
 }
 
 static enum content_result read_database(struct read_context *r, const struct snapshot_file *f)
 {
-        const struct snapshot_target *t = r->target;
+        struct scan_target *t = r->target;
         const struct sqlitedb *db = &r->state;
         struct busy_files *busy = r->scan->busy_files;
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
@@ -395,22 +394,20 @@ bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir,
 
 /* --- Functions for the scan --- */
 
-enum content_result snapshot_read_file_or_copy(struct scan *l, const struct snapshot_target *t,
-                                               struct item *ret_item, int64_t *ret_ctime)
+enum content_result snapshot_read_file_or_copy(struct scan *l, struct scan_target *t)
 {
         struct read_context r = {.scan = l,
                                  .target = t,
                                  .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd),
-                                 .item = ret_item,
-                                 .ctime = ret_ctime};
+                                 .item = t->item,
+                                 .ctime = &t->ctime};
         char database[ITEM_NAME_SIZE];
         struct stat st;
 
         if (!l->timeline && r.is_sqlite)
                 (void)recover_database(l, t->dir_fd, t->dir, t->name);
         if (!l->snapshots || !item_path_join(t->dir, t->name, r.path))
-                return content_read_without_snapshot(l, t->fd, t->dir, t->name, t->expected_inode, -1,
-                                                     ret_item, ret_ctime);
+                return content_read_without_snapshot(l, t, -1);
         struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
         if (f && f->pages && !(r.is_sqlite && page_tracker_matches(f->pages, t->dir_fd, t->fd)))
                 page_tracker_end(&f->pages);
@@ -419,7 +416,7 @@ enum content_result snapshot_read_file_or_copy(struct scan *l, const struct snap
                 return CONTENT_DEFERRED;
         if (tree_stat(l->tree, t->fd, "", &st) == -1)
                 return CONTENT_ERROR;
-        if (st.st_ino != t->expected_inode)
+        if (st.st_ino != t->st.st_ino)
                 return CONTENT_DEFERRED; /* Another file has taken the name (mirror rule M5). */
         int error = read_file_state(t->dir_fd, t->name, t->fd, r.is_sqlite, &r.state);
         if (error) {

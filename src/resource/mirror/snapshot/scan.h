@@ -3,17 +3,9 @@
 
 #include "resource/mirror/scan/content.h"
 
-/* A file that a scan is reading. */
-struct snapshot_target {
-        int dir_fd, fd;
-        const char *dir, *name;
-        uint64_t expected_inode; /* the expected inode, as in content_read_file() */
-};
-
 /* Determines the hash and attributes of a file for the scan. Reads the file directly if it is consistent and
  * changes slowly enough to be sent. Otherwise takes a snapshot and reads that. */
-enum content_result snapshot_read_file_or_copy(struct scan *l, const struct snapshot_target *t,
-                                               struct item *ret_item, int64_t *ret_ctime);
+enum content_result snapshot_read_file_or_copy(struct scan *l, struct scan_target *t);
 /* Drops the file's snapshot if its hash differs from that of `is`, the state that the scan has just read. */
 void snapshot_drop_if_stale(struct scan *l, const char *dir, const char *name, const struct item *is);
 /* Returns true if the file has changed since a scan last recorded it in the manifest. `by_stat` is the
