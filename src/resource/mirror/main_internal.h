@@ -1,4 +1,4 @@
-/* The state of haven-mirror's main thread, shared by main.c, reconcile.c and status.c. */
+/* The state of haven-mirror's main thread, shared by main.c and reconcile.c. */
 #pragma once
 
 #include "resource/mirror/fs/tree_metadata.h"
@@ -50,11 +50,5 @@ void mirror_reconcile_role(void);
 /* Returns true if the running role (primary or replica) is the one that haven-core has requested. The epoch
  * must match too, and on a replica also whether there is a primary. */
 bool mirror_is_in_desired_role(void);
-/* Sends the status to haven-core without blocking, and to the local server that answers queries about the
- * replication lag. A failed send is ignored. */
-void mirror_send_status(void);
 /* The main function of haven-mirror on a replica outside the cluster. Returns the exit status. */
 int receiver_main(int argc, char **argv);
-
-/* Answers one query for the replication lag and closes the connection. This is a mirror_connection_fn. */
-void lag_server_handle_connection(void *user, int fd);

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "resource/mirror/problems.h"
 #include "resource/mirror/scan/content.h"
 
 #include <fcntl.h>
@@ -135,4 +136,63 @@ void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *i
                 mirror_wake_main_thread(m);
         m->status = *is;
         m->status.last_message_ms = mirror_now_ms();
+}
+
+/* --- The problems, which the main thread includes in each status message --- */
+
+static pthread_mutex_t problem_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct mirror_problem problems[MIRROR_PROBLEMS_MAX];
+static size_t problem_count;
+
+static size_t find_problem(const char *code)
+{
+        size_t i = 0;
+
+        while (i < problem_count && strcmp(problems[i].code, code) != 0)
+                i++;
+        return i;
+}
+
+void mirror_problem_set(const char *code, const char *format, ...)
+{
+        struct mirror_problem p;
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(p.cause, sizeof(p.cause), format, args);
+        va_end(args);
+        text_trim_partial_utf8(p.cause);
+        text_sanitize(p.cause);
+        text_copy(p.code, sizeof(p.code), code);
+        LOCK_SCOPE(&problem_lock);
+        size_t i = find_problem(code);
+        if (i < MIRROR_PROBLEMS_MAX) {
+                problems[i] = p;
+                problem_count += i == problem_count;
+        }
+}
+
+void mirror_problem_clear(const char *code)
+{
+        LOCK_SCOPE(&problem_lock);
+        size_t i = find_problem(code);
+        if (i < problem_count)
+                problems[i] = problems[--problem_count];
+}
+
+bool mirror_problem_get(const char *code, char *cause, size_t size)
+{
+        LOCK_SCOPE(&problem_lock);
+        size_t i = find_problem(code);
+        bool found = i < problem_count;
+        if (found)
+                text_copy(cause, size, problems[i].cause);
+        return found;
+}
+
+void mirror_problems_report(struct mirror_status *s)
+{
+        LOCK_SCOPE(&problem_lock);
+        s->problem_count = problem_count;
+        memcpy(s->problem, problems, problem_count * sizeof(problems[0]));
 }

@@ -102,17 +102,11 @@ static const char *prepare_replacement(const struct applier *c, const char *dir,
                                                      : NULL;
 }
 
-/* Records the inode and the final ctime of a repaired file in the manifest; each link and unlink during the
- * repair has changed the ctime. On the primary, an application may already have written to the file, so the
- * ctime is cleared and the next scan reads it. */
-static void record_replacement(struct applier *c, const char *dir, const char *name, bool primary)
+static bool stat_entry(const struct applier *c, const char *dir, const char *name, struct stat *ret_stat)
 {
         auto_close int parent = tree_open_directory(c->tree, dir);
-        struct stat st;
 
-        if (parent >= 0 && tree_stat(c->tree, parent, name, &st) == 0)
-                manifest_update_inode(c->manifest, dir, name, st.st_ino,
-                                      primary ? 0 : item_timespec_ns(&st.st_ctim));
+        return parent >= 0 && tree_stat(c->tree, parent, name, ret_stat) == 0;
 }
 
 /* Replaces each hard link of the damaged file with the intact file `fd`. The ctime in the manifest rows is
@@ -121,6 +115,7 @@ static void record_replacement(struct applier *c, const char *dir, const char *n
 static int replace_all_damaged_hard_links(struct applier *c, const struct damaged_file *d,
                                           const struct path_set *names, int fd, struct path_set *rescan)
 {
+        struct stat st;
         size_t placed = 0;
         int error = 0;
 
@@ -137,29 +132,15 @@ static int replace_all_damaged_hard_links(struct applier *c, const struct damage
                 const char *dir = names->dir[i], *name = path_set_entry_name(dir);
                 if (rescan)
                         path_set_add_name(rescan, dir, name);
-                if (i < placed)
-                        record_replacement(c, dir, name, rescan != NULL);
-                else
+                /* Each link and unlink has changed the ctime of the new file. On the primary, an application may
+                 * already have written to the file, so the ctime is cleared and the next scan reads it. */
+                if (i >= placed)
                         manifest_update_inode(c->manifest, dir, name, d->inode, d->ctime);
+                else if (stat_entry(c, dir, name, &st))
+                        manifest_update_inode(c->manifest, dir, name, st.st_ino,
+                                              rescan ? 0 : item_timespec_ns(&st.st_ctim));
         }
         return error;
-}
-
-/* Returns true if all names of the damaged file still refer to the inode in the manifest. Checking the file's
- * ctime is not enough: a directory above one of the names may have been replaced since the last scan, which
- * does not change the file. */
-static bool all_paths_have_inode(const struct applier *c, const struct path_set *names, uint64_t inode)
-{
-        struct stat st;
-
-        for (size_t i = 0; i < names->count; i++) {
-                auto_close int parent = tree_open_directory(c->tree, names->dir[i]);
-
-                if (parent < 0 || tree_stat(c->tree, parent, path_set_entry_name(names->dir[i]), &st) == -1 ||
-                    st.st_ino != inode)
-                        return false;
-        }
-        return true;
 }
 
 const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
@@ -168,15 +149,19 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
         manifest_begin(c->manifest);
         auto_paths struct path_set names = find_damaged_file_paths(c->manifest, d);
         const char *failure = FILE_CHANGED_MESSAGE;
-        struct stat old = {0};
+        struct stat old = {0}, st;
         auto_row struct manifest_row r = {0};
 
         if (names.count > 0 && !names.needs_full_scan &&
             manifest_get(c->manifest, names.dir[0], path_set_entry_name(names.dir[0]), &r) &&
             r.ctime == d->ctime)
                 failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != NULL, &old);
-        if (!failure && !all_paths_have_inode(c, &names, d->inode))
-                failure = FILE_CHANGED_MESSAGE;
+        /* Checking the file's ctime is not enough: a directory above one of the names may have been replaced
+         * since the last scan, which does not change the file. */
+        for (size_t i = 0; i < names.count && !failure; i++)
+                if (!stat_entry(c, names.dir[i], path_set_entry_name(names.dir[i]), &st) ||
+                    st.st_ino != d->inode)
+                        failure = FILE_CHANGED_MESSAGE;
         c->expected = rescan ? &old : NULL;
         int error = failure ? 0 : replace_all_damaged_hard_links(c, d, &names, fd, rescan);
         c->expected = NULL;
@@ -237,24 +222,12 @@ static bool send_keepalive(void *user, uint64_t bytes)
         return request_send_reply_row(s->request, json_object());
 }
 
-static int open_if_intact(struct checker *c, const char *mark, const uint8_t hash[static MIRROR_HASH_SIZE])
-{
-        struct checker_cursor at;
-        char path[ITEM_PATH_SIZE];
-        struct damaged_file d;
-        auto_row struct manifest_row r = {0};
-
-        if (!item_path_join(mark, path_set_entry_name(mark), path) ||
-            checker_find_file(c, path, &at, &r) <= 0)
-                return -1;
-        bool intact = memcmp(r.item.hash, hash, MIRROR_HASH_SIZE) == 0 &&
-                      checker_verify_file(c, at.dir, &r, &d) == CHECKER_INTACT;
-        return intact ? checker_open_file(&c->tree, at.dir, &r) : -1;
-}
-
 static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
         auto_paths struct path_set candidates = {0};
+        char path[ITEM_PATH_SIZE];
+        struct checker_cursor at;
+        struct damaged_file d;
         int fd = -1;
 
         manifest_begin(c->manifest);
@@ -264,8 +237,14 @@ static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_
                         break;
         }
         (void)manifest_commit(c->manifest);
-        for (size_t i = 0; i < candidates.count && fd < 0; i++)
-                fd = open_if_intact(c, candidates.dir[i], hash);
+        for (size_t i = 0; i < candidates.count && fd < 0; i++) {
+                auto_row struct manifest_row r = {0};
+                if (item_path_join(candidates.dir[i], path_set_entry_name(candidates.dir[i]), path) &&
+                    checker_find_file(c, path, &at, &r) > 0 &&
+                    memcmp(r.item.hash, hash, MIRROR_HASH_SIZE) == 0 &&
+                    checker_verify_file(c, at.dir, &r, &d) == CHECKER_INTACT)
+                        fd = checker_open_file(&c->tree, at.dir, &r);
+        }
         return fd;
 }
 
@@ -458,11 +437,6 @@ static enum repair_action choose_repair_action(const struct damaged_file *d, enu
                                                                                : ACTION_RESTORE_INTACT_COPY;
 }
 
-static bool cancel_submitted_repairs(struct repair_batch *b)
-{
-        return atomic_compare_exchange_strong(&repair_state.batch, &b, NULL);
-}
-
 /* Passes a batch of repairs to the primary or replica thread, and waits until it is done. Returns false if
  * that thread did not take the batch. */
 static bool submit_batch(struct checker *c, struct repair_batch *b)
@@ -475,7 +449,7 @@ static bool submit_batch(struct checker *c, struct repair_batch *b)
                 repair_state.batch = b;
         while (taken && !repair_state.done) {
                 if ((!checker_report_progress(c, 0) || mirror_now_ms() > deadline) &&
-                    cancel_submitted_repairs(b))
+                    atomic_compare_exchange_strong(&repair_state.batch, &(struct repair_batch *){b}, NULL))
                         taken = false;
                 usleep(POLL_US);
         }

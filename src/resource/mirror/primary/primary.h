@@ -66,7 +66,7 @@ void primary_role_init(struct mirror_primary *l, struct mirror *m);
  * stopped, or another negative errno. */
 int primary_begin_timeline(struct mirror_primary *l);
 /* Disconnects the replicas if a scan has found a change to a damaged file. Such a change may be replicated
- * only in a new timeline (integrity/damage_filter.h). Returns true in that case; the caller must then call
+ * only in a new timeline (integrity/damage.h). Returns true in that case; the caller must then call
  * primary_begin_timeline(). */
 bool primary_end_timeline_if_needed(struct mirror_primary *l);
 /* Scans the paths that file events or earlier scans have queued, and announces the changes to the replicas.

@@ -53,7 +53,7 @@ enum content_result content_read_without_snapshot(struct scan *l, struct scan_ta
  * CONTENT_DEFERRED if another file has taken the name. The caller must release the item. */
 enum content_result content_read_file(struct scan *l, struct scan_target *t);
 
-/* --- reread.c --- */
+/* --- Changes of attributes --- */
 
 /* Returns true if the changed file has been queued, and must not be read now. */
 bool reread_postpone(struct scan *l, const struct scan_target *t);
@@ -61,8 +61,6 @@ bool reread_postpone(struct scan *l, const struct scan_target *t);
 void reread_renew_budget(struct scan *l, bool replicas_are_busy);
 /* Returns a path set entry that must be scanned now. Each scan ends by calling this until it returns NULL. */
 char *reread_next(struct scan *l);
-/* Returns true if the hash of the file with the status `st` is already known. */
-bool reread_get_hash(const struct scan *l, const struct stat *st, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
 /* The queued changes were made after the returned time, which is INT64_MAX if there are none. */
 int64_t reread_oldest_change(const struct scan *l);
 /* Moves the queue to `l->rescan_paths`. */

@@ -232,10 +232,8 @@ static bool hash_whole_file(struct scan *l, const struct scan_target *t, const s
         uint8_t before[MIRROR_HASH_SIZE], after[MIRROR_HASH_SIZE], beginning[MIRROR_HASH_SIZE];
 
         hash_begin(l->hash);
-        if (!hash_range(l, t->fd, old->size, size, before))
-                return false;
-        hash_begin(l->hash);
-        if (!hash_range(l, t->fd, 0, old->size, beginning) ||
+        if (!hash_range(l, t->fd, old->size, size, before) ||
+            content_hash(l, t->fd, old->size, beginning) < 0 ||
             memcmp(beginning, old->hash, MIRROR_HASH_SIZE) != 0 ||
             !hash_range(l, t->fd, old->size, size, t->item->hash))
                 return false;
@@ -244,11 +242,16 @@ static bool hash_whole_file(struct scan *l, const struct scan_target *t, const s
         return hash_range(l, t->fd, old->size, size, after) && memcmp(before, after, MIRROR_HASH_SIZE) == 0;
 }
 
-static bool hash_grown_file(struct scan *l, const struct scan_target *t, const struct stat *st,
-                            const struct manifest_row *row)
+bool growing_files_hash(struct scan *l, const struct scan_target *t, const struct stat *st)
 {
-        const struct item *old = &row->item;
+        auto_row struct manifest_row row = {0};
+        const struct item *old = &row.item;
         uint64_t size = (uint64_t)st->st_size;
+
+        if (!l->timeline || size < FILE_SIZE_MIN || st->st_nlink != 1 ||
+            !manifest_get(l->manifest, t->dir, t->name, &row) || old->type != ITEM_FILE ||
+            row.inode != st->st_ino || old->size >= size || old->size < size / 2)
+                return false;
         struct watched_file *g = find_or_watch_file(t->fd, st);
         uint8_t ending[TAIL_SIZE];
         bool known = read_tail(t->fd, size, ending), untouched = false;
@@ -258,7 +261,7 @@ static bool hash_grown_file(struct scan *l, const struct scan_target *t, const s
                 hash_save_state(l->hash, old->hash);
         known = appended || (known && hash_whole_file(l, t, old, size));
         if (!known && untouched)
-                record_suspected_damage(l, t, row);
+                record_suspected_damage(l, t, &row);
         if (g && !known)
                 unwatch_file(g);
         if (!g || !known)
@@ -268,16 +271,4 @@ static bool hash_grown_file(struct scan *l, const struct scan_target *t, const s
         if (!appended)
                 g->full_read_ms = mirror_now_ms();
         return true;
-}
-
-bool growing_files_hash(struct scan *l, const struct scan_target *t, const struct stat *st)
-{
-        uint64_t size = (uint64_t)st->st_size;
-        auto_row struct manifest_row old = {0};
-
-        if (!l->timeline || size < FILE_SIZE_MIN || st->st_nlink != 1 ||
-            !manifest_get(l->manifest, t->dir, t->name, &old))
-                return false;
-        return old.item.type == ITEM_FILE && old.inode == st->st_ino && old.item.size < size &&
-               old.item.size >= size / 2 && hash_grown_file(l, t, st, &old);
 }

@@ -28,14 +28,6 @@ void name_history_mark_version_lost(struct scan *l, const char *dir, const struc
         manifest_mark_old_names_missing(l->manifest, c.hash, r->inode, r->stamp);
 }
 
-void name_history_record_new_name(struct scan *l, const char *dir, const struct manifest_row *r)
-{
-        struct rename_record f = {.stamp = r->stamp};
-
-        if (l->timeline && item_is_file(&r->item) && hash_name(l, dir, r->name, f.new_path_hash))
-                manifest_record_renames_of_inode(l->manifest, &f, r->inode);
-}
-
 /* If the manifest already has the file under another name, this records a rename to that name. The record is
  * needed only if the file's content is later lost. Such a loss affects all hard links at once, so recording
  * one of them is enough. Otherwise the old name is remembered until name_history_record_new_name() finds the
@@ -77,10 +69,13 @@ static bool should_defer_rename(struct scan *l, const struct scan_target *t)
         return false;
 }
 
-void scan_detect_rename(struct scan *l, struct manifest_row *r)
+void name_history_record_new_name(struct scan *l, const char *dir, struct manifest_row *r)
 {
         auto_row struct manifest_row old = {0};
+        struct rename_record f = {.stamp = r->stamp};
 
+        if (l->timeline && item_is_file(&r->item) && hash_name(l, dir, r->name, f.new_path_hash))
+                manifest_record_renames_of_inode(l->manifest, &f, r->inode);
         if (r->item.type != ITEM_FILE || !l->timeline || l->after_promotion ||
             !manifest_first(manifest_find_by_inode(l->manifest, r->inode), &old) ||
             !is_renamed_from(&old, r->item.size))
@@ -144,7 +139,7 @@ enum content_result hard_links_read_file(struct scan *l, struct scan_target *t)
         if (should_defer_rename(l, t))
                 return CONTENT_DEFERRED;
         /* A file need not be read if it is recorded in its present state under another name, for example after
- * its directory was moved. */
+         * its directory was moved. */
         bool moved = manifest_first(manifest_find_by_inode_ctime(l->manifest, t->st.st_ino, ctime), &same);
         uint64_t id = t->st.st_nlink < 2 ? 0 : choose_hard_link_id(l, &t->st, same.item.hard_link_id);
         if (moved && same.item.size == (uint64_t)t->st.st_size && item_copy(&same.item, t->item) == 0) {

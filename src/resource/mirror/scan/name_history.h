@@ -8,8 +8,9 @@
 void name_history_mark_version_lost(struct scan *l, const char *dir, const struct manifest_row *r);
 /* Records that a file has appeared under a new name on the primary. If the file has lost another name before,
  * that is recorded as a rename. The replicas receive the renames, because one of them will be the next
- * primary. */
-void name_history_record_new_name(struct scan *l, const char *dir, const struct manifest_row *r);
+ * primary. If the manifest has the file under another name, may set `l->found_rename` and lower
+ * `r->content_version`. To be called before `r` is recorded. */
+void name_history_record_new_name(struct scan *l, const char *dir, struct manifest_row *r);
 /* Records that the file `r` has disappeared from its path on the primary, because it was deleted or
  * renamed. */
 void name_history_record_unlink(struct scan *l, const char *dir, const struct manifest_row *r);
@@ -23,9 +24,6 @@ enum content_result hard_links_read_file(struct scan *l, struct scan_target *t);
  * Lets the primary announce the deletion of a renamed file's old name together with its new name. A replica
  * can then reuse its own file instead of fetching the content again (mirror rule M26). */
 
-/* Checks whether the file of `r`, which has just appeared at its name, is in the manifest under another name.
- * If so, may set `l->found_rename` and lower `r->content_version`. To be called before `r` is recorded. */
-void scan_detect_rename(struct scan *l, struct manifest_row *r);
 /* Called when the content of `old` is replaced by `new`, or deleted (`new` is NULL). Updates the manifest's
  * list CONTENT_REPLACED_NOT_APPENDED, from which scan_is_replacement() learns that a file was replaced. */
 void scan_record_replacement(struct scan *l, const struct manifest_row *old, const struct manifest_row *new);

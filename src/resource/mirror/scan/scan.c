@@ -8,7 +8,7 @@
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/fs/entry.h"
 #include "resource/mirror/fs/tree.h"
-#include "resource/mirror/integrity/damage_filter.h"
+#include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"
@@ -149,7 +149,7 @@ static void record_deletion(struct scan *l, const char *dir, struct manifest_row
 
 /* Handles a name that is in the manifest but no longer on disk. The primary records the deletion only in the
  * next scan, because the file may have moved to a name that was not scanned yet (mirror rule M6). If
- * integrity/damage_filter.h postpones the moved file until the next timeline, the deletion is postponed
+ * integrity/damage.h postpones the moved file until the next timeline, the deletion is postponed
  * too. */
 static void handle_vanished_name(struct scan *l, const char *dir, struct manifest_row *r)
 {
@@ -184,10 +184,8 @@ static void record_change(struct scan *l, const struct scan_target *t)
         }
         if (t->old && t->old->inode != t->st.st_ino)
                 record_unlink(l, t->dir, t->old);
-        if (!t->old || t->old->inode != t->st.st_ino) {
+        if (!t->old || t->old->inode != t->st.st_ino)
                 name_history_record_new_name(l, t->dir, &r);
-                scan_detect_rename(l, &r);
-        }
         if (t->old && !item_same_content(&t->old->item, t->item)) {
                 record_vanished_content(l, t->dir, t->old);
                 scan_record_replacement(l, t->old, &r);

@@ -14,7 +14,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* The files of which probably only the attributes have changed (reread.c). */
+/* The files of which probably only the attributes have changed (content.c). */
 struct reread_queue {
         struct path_set files, dirs;
         char *current; /* the entry that is next, or NULL */
@@ -54,7 +54,7 @@ struct scan {
         bool has_waiters; /* the replicas or a request are waiting for this scan to end (mirror rule M8) */
         bool is_initial;  /* the first scan of a timeline is running */
         /* a change must not be offered to the replicas until a new timeline begins (see
-         * integrity/damage_filter.h) */
+         * integrity/damage.h) */
         bool needs_new_timeline;
         /* The next two fields are set until the first full scan ends, if replicas are served before that (mirror
          * rule M38). After a restart, links and deletions wait, because earlier changes are still unknown. */
@@ -96,7 +96,7 @@ struct scan_target {
         const struct manifest_row *old; /* the entry's row, or NULL */
         struct stat st;                 /* the status when the examination began */
         /* The state that was read. It stays valid as long as the entry's ctime equals `ctime`, which is 0 if the
- * entry may still change without getting a new ctime. */
+         * entry may still change without getting a new ctime. */
         struct item *item;
         int64_t ctime;
 };

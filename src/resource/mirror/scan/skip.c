@@ -94,38 +94,30 @@ bool scan_is_skipped(const struct scan *l, const char *dir)
         return dir[0] && manifest_get_path(l->manifest, dir, &r) && r.item.type == ITEM_SKIPPED;
 }
 
-/* Opens the directory `dir`. If `fd` is not negative, it is an open subdirectory of `dir`, and this function
- * closes it. Opening ".." from there avoids resolving the whole path at each level. */
-static int open_parent(const struct scan *l, int fd, const char *dir)
-{
-        if (fd < 0)
-                return tree_open_directory(l->tree, dir);
-        int above = openat(fd, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
-        close(fd);
-        return above;
-}
-
 bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[static ITEM_PATH_SIZE])
 {
         char path[ITEM_PATH_SIZE], above[ITEM_PATH_SIZE];
-        bool skipped = exclude_matches(l->exclude, dir, "", true);
         auto_close int fd = -1;
 
-        for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !path_is_within(verified, path);
+        if (exclude_matches(l->exclude, dir, "", true))
+                return true;
+        for (text_copy(path, sizeof(path), dir); path[0] && !path_is_within(verified, path);
              text_copy(path, sizeof(path), above)) {
-                skipped = scan_is_skipped(l, path);
-                if (!skipped)
-                        fd = open_parent(l, fd, path);
-                if (!skipped && fd >= 0 && detect_database_directory(fd, ".")) {
+                if (scan_is_skipped(l, path))
+                        return true;
+                /* Opening ".." avoids resolving the whole path at each level. */
+                auto_close int below = fd;
+                fd = below < 0 ? tree_open_directory(l->tree, path)
+                               : openat(below, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
+                if (fd >= 0 && detect_database_directory(fd, ".")) {
                         /* Record the database before any of its files can be sent. */
                         path_set_add_path(&l->rescan_paths, path);
-                        skipped = true;
+                        return true;
                 }
                 item_path_split(path, above);
         }
-        if (!skipped)
-                text_copy(verified, ITEM_PATH_SIZE, dir);
-        return skipped;
+        text_copy(verified, ITEM_PATH_SIZE, dir);
+        return false;
 }
 
 /* --- New databases --- */

@@ -46,17 +46,6 @@ static void request_scan(struct mirror *m, const char *path)
         primary_request_scan(m, dir, item_path_split(path, dir));
 }
 
-/* Returns true if `path` is a file or link that a restored file of `size` bytes may replace. An empty file
- * replaces no content, because it is usually what a power failure has left of that content. */
-static bool restore_can_replace(const struct mirror_tree *tree, const char *path, uint64_t size)
-{
-        auto_close int fd = tree_open_path(tree, path, O_PATH | O_NOFOLLOW);
-        struct stat st;
-
-        return fd >= 0 && fstat(fd, &st) == 0 &&
-               (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (size > 0 || st.st_size == 0)));
-}
-
 /* Moves the restored file `temporary` to `path` in the same directory, and quarantines the file that was there.
  * After a failure, `path` is unchanged and `temporary` is removed. */
 static int restore_replace(struct mirror *m, const struct mirror_tree *tree, const char *temporary,
@@ -91,20 +80,6 @@ static int restore_create_root_only_dir(struct mirror *m, const struct mirror_tr
         return error;
 }
 
-/* Processes PROTO_OWNER_NAME messages. Returns the tag of the first other message, or 0 if the connection is
- * lost. */
-static uint8_t receive_owners(struct channel *call, struct id_map *owners, struct reader *ret_message)
-{
-        uint8_t tag;
-
-        while (channel_next_message(call, &tag, ret_message) == 0) {
-                if (tag != PROTO_OWNER_NAME)
-                        return tag;
-                id_map_receive_name(owners, ret_message);
-        }
-        return 0;
-}
-
 /* Receives a file's content from a `fetch-deleted` reply and writes it to `fd`. Consumes all of the file's
  * messages even after an error, so that the next file can be read. */
 static int receive_content(struct channel *call, int fd, int error)
@@ -122,24 +97,6 @@ static int receive_content(struct channel *call, int fd, int error)
         return tag != TRASH_MSG_DONE ? -ENOTCONN : error ? error : -(int)reader_get_u32(&message);
 }
 
-static int receive_entry(struct channel *call, int at, const char *name, const struct item *is,
-                         struct restored_file *ret_file)
-{
-        int error = at < 0 ? at : 0;
-        auto_close int fd = -1;
-        struct stat st;
-
-        if (!error && is->type == ITEM_FILE) {
-                fd = openat(at, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-                error = fd == -1 || ftruncate(fd, (off_t)is->size) == -1 ? -errno : 0;
-        }
-        error = receive_content(call, fd, error);
-        error = error ? error : entry_create(at, name, is, fd);
-        if (!error && fd != -1 && fstat(fd, &st) == 0)
-                *ret_file = (struct restored_file){.device = st.st_dev, .inode = st.st_ino, .uid = st.st_uid};
-        return error;
-}
-
 int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, struct channel *call,
                           struct id_map *owners, const char *path, struct restored_file *ret_file,
                           char why[static RESTORE_ERROR_SIZE])
@@ -148,17 +105,31 @@ int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, stru
         const char *name = item_path_split(path, dir);
         struct reader message;
         auto_item struct item is = {0};
-        uint8_t tag = receive_owners(call, owners, &message);
+        auto_close int fd = -1;
+        struct stat st;
+        uint8_t tag;
+        int error;
 
-        if (tag != TRASH_MSG_ITEM && tag != TRASH_MSG_DONE)
+        while ((error = channel_next_message(call, &tag, &message)) == 0 && tag == PROTO_OWNER_NAME)
+                id_map_receive_name(owners, &message);
+        if (error || (tag != TRASH_MSG_ITEM && tag != TRASH_MSG_DONE))
                 return -ENOTCONN;
         if (tag == TRASH_MSG_DONE)
                 return -(int)reader_get_u32(&message);
         item_decode(&message, &is);
-        int error = message.failed ? -EBADMSG : id_map_check_restore(owners, &is, why, RESTORE_ERROR_SIZE);
+        error = message.failed ? -EBADMSG : id_map_check_restore(owners, &is, why, RESTORE_ERROR_SIZE);
         id_map_translate(owners, &is);
         auto_close int at = error ? error : tree_open_directory(tree, dir);
-        error = receive_entry(call, at, name, &is, ret_file);
+        error = at < 0 ? at : 0;
+        if (!error && is.type == ITEM_FILE) {
+                fd = openat(at, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+                error = fd == -1 || ftruncate(fd, (off_t)is.size) == -1 ? -errno : 0;
+        }
+        error = receive_content(call, fd, error);
+        error = error ? error : entry_create(at, name, &is, fd);
+        if (!error && fd != -1 && fstat(fd, &st) == 0)
+                *ret_file = (struct restored_file){.device = st.st_dev, .inode = st.st_ino, .uid = st.st_uid};
+        cleanup_close(&fd); /* The scan must not find a writer. */
         if (at >= 0)
                 primary_request_scan(m, dir, name);
         return error;
@@ -513,9 +484,16 @@ static bool is_skipped(const struct restore_job *s, const struct restore_candida
         return !c->directory && is_stale_lock(s, c->path, c->size);
 }
 
+/* Returns true if the path of `c` has a file or link that the restored file is to replace. An empty file
+ * replaces no content, because it is usually what a power failure has left of that content. */
 static bool should_replace(const struct restore_job *s, const struct restore_candidate *c)
 {
-        return s->force && !c->directory && restore_can_replace(&s->tree, c->path, (uint64_t)c->size);
+        auto_close int fd =
+                s->force && !c->directory ? tree_open_path(&s->tree, c->path, O_PATH | O_NOFOLLOW) : -1;
+        struct stat st;
+
+        return fd >= 0 && fstat(fd, &st) == 0 &&
+               (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (c->size != 0 || st.st_size == 0)));
 }
 
 static int receive_candidate(struct restore_job *s, struct restore_candidate *c, struct channel *call,
