@@ -8,10 +8,7 @@
 #include "monitor/check/types/mirror_lag.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
-#include "resource/mirror/fs/write_protect.h"
 #include "resource/mirror/integrity/scrub.h"
-#include "resource/mirror/mirror.h"
-#include "resource/mirror/net/channel.h"
 #include "resource/mirror/net/keys.h"
 #include "resource/mirror/net/listener.h"
 #include "resource/mirror/problems.h"
@@ -28,12 +25,10 @@
 #include <signal.h>
 #include <sodium.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define STATUS_INTERVAL_MS 1000 /* ms between status messages */

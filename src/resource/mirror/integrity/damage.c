@@ -3,7 +3,6 @@
 
 #include "base/json.h"
 #include "base/log.h"
-#include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
@@ -14,7 +13,6 @@
 #include "resource/mirror/scan/file_events.h"
 #include "resource/mirror/scan/name_history.h"
 
-#include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sodium.h>
@@ -22,9 +20,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
-#include <sys/stat.h>
 #include <sys/vfs.h>
-#include <unistd.h>
 
 #define PATH_DISPLAY_MAX        80 /* trailing bytes of a path that fit into a problem's message */
 #define ENTRY_SIZE_WITHOUT_PATH offsetof(struct damaged_file, path)

@@ -4,7 +4,6 @@
 #include "base/io.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/scan/content.h"

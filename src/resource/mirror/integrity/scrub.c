@@ -5,11 +5,9 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/integrity/repair.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>

@@ -12,10 +12,8 @@
 #include "resource/mirror/scan/name_history.h"
 #include "resource/mirror/snapshot/scan.h"
 
-#include <errno.h>
 #include <sodium.h>
 #include <string.h>
-#include <unistd.h>
 
 /* The named values that this file keeps in the manifest:
  *   seed         The seed of the content hashes.

@@ -2,7 +2,6 @@
  * changing (mirror rule M4). */
 #include "resource/mirror/scan/content.h"
 
-#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"

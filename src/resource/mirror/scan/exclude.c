@@ -3,13 +3,11 @@
 #include "resource/mirror/scan/exclude.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/tree.h"
 #include "resource/mirror/scan/pattern.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define KEY_LOCAL_PATTERNS   "exclude"
 #define KEY_PRIMARY_PATTERNS "exclude-primary"

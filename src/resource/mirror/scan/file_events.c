@@ -1,20 +1,13 @@
 /* Translates fanotify events into a set of paths for the next scan to examine (mirror rule M3). */
 #include "resource/mirror/scan/file_events.h"
 
-#include "base/cleanup.h"
-#include "base/path.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "resource/mirror/manifest/item.h"
 #include "resource/mirror/mirror.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fanotify.h>

@@ -2,10 +2,8 @@
  * rule M25). */
 #include "resource/mirror/scan/content.h"
 
-#include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
-#include "base/path.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/mirror.h"
 
@@ -15,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fanotify.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* --- Watching the writers with fanotify and /proc/PID/fdinfo --- */

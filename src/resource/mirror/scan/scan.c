@@ -7,7 +7,6 @@
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/fs/entry.h"
-#include "resource/mirror/fs/tree.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/content.h"

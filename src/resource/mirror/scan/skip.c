@@ -2,7 +2,6 @@
 #include "resource/mirror/scan/skip.h"
 
 #include "base/clock.h"
-#include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
@@ -15,8 +14,6 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #define PATH_DISPLAY_MAX 200 /* maximum bytes of a path in the status */
 #define PROBLEM_PATH_MAX 100 /* the same in the cause of a problem */

@@ -6,13 +6,8 @@
 #include "base/text.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
-#include "resource/mirror/trash/trash.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

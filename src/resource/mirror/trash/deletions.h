@@ -9,9 +9,6 @@
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/trash/trash.h"
 
-#include <stdbool.h>
-#include <stdint.h>
-
 struct deletion_tracker;
 
 /* Creates a deletion tracker. `keep_ms` is the setting keep-deleted. Returns NULL if out of memory. */

@@ -6,10 +6,8 @@
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/trash/trash.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>

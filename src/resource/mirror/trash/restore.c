@@ -11,10 +11,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
-#include "resource/mirror/fs/tree.h"
-#include "resource/mirror/net/protocol.h"
 #include "resource/mirror/primary/requests.h"
-#include "resource/mirror/request/request.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <errno.h>

@@ -5,7 +5,6 @@
 #include "base/directory.h"
 #include "base/log.h"
 #include "base/parse.h"
-#include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/net/protocol.h"
