@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -223,6 +224,18 @@ static void found_and_not_written_down(void **state)
         assert_true(has(1, "one", true));
 }
 
+/* Runs a full scan. Returns true if it schedules the next one after `interval_ms`, or after the pause that its own
+ * duration requires. The result does not depend on the speed of the machine. */
+static bool full_scan_recurs_after(int64_t interval_ms, bool is_complete)
+{
+        struct mirror_primary *l = &p.node[0].lead;
+        int64_t began = mirror_now_ms();
+
+        assert_int_equal(primary_scan_full(l), is_complete);
+        int64_t ended = l->next_full_scan_ms - MAX(interval_ms, MIN(500 * l->full_scan_duration_ms, 1800000));
+        return ended >= began + l->full_scan_duration_ms && ended <= mirror_now_ms();
+}
+
 static void events_lost_in_mid_look(void **state)
 {
         struct mirror *m = &p.node[0].m;
@@ -231,14 +244,10 @@ static void events_lost_in_mid_look(void **state)
         if (!m->file_events)
                 skip(); /* the kernel tells nothing here */
         m->dirty_paths.needs_full_scan = true;
-        assert_false(primary_scan_full(&p.node[0].lead));
-        int64_t next = p.node[0].lead.next_full_scan_ms - mirror_now_ms();
-        assert_true(next < 30000); /* not as late as one that only comes regularly */
-        assert_true(primary_scan_full(&p.node[0].lead));
-        next = p.node[0].lead.next_full_scan_ms - mirror_now_ms();
+        assert_true(full_scan_recurs_after(1000, false));
+        assert_true(full_scan_recurs_after(60000, true));
         file_events_free(m->file_events);
         m->file_events = NULL;
-        assert_true(next > 30000 && next < 3600000); /* which comes all the same */
 }
 
 static void written_through_a_name_that_is_gone(void **state)
