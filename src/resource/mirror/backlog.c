@@ -164,9 +164,4 @@ bool backlog_for_each(bool (*fn)(void *user, const struct backlog_entry *e), voi
         return complete;
 }
 
-const char *backlog_state_name(enum backlog_state state)
-{
-        static const char *const names[BACKLOG_STATE_COUNT] = {"pending", "failed", "skipped", "skipped"};
-
-        return names[state];
-}
+const char *const backlog_state_names[BACKLOG_STATE_COUNT] = {"pending", "failed", "skipped", "skipped"};

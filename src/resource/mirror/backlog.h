@@ -59,4 +59,4 @@ size_t backlog_count(enum backlog_source source, enum backlog_state state);
 /* Calls `fn` with a copy of each entry until `fn` returns false. The order is unspecified, and no lock is
  * held during the calls. Returns false if the list is incomplete. */
 bool backlog_for_each(bool (*fn)(void *user, const struct backlog_entry *e), void *user);
-const char *backlog_state_name(enum backlog_state state);
+extern const char *const backlog_state_names[BACKLOG_STATE_COUNT];

@@ -153,7 +153,7 @@ struct mirror_fork_status {
         uint64_t changed_line;
 };
 
-/* A problem for `haven health` (problems.h). */
+/* A problem for `haven health` (mirror.h). */
 struct mirror_problem {
         char code[48], cause[256];
 };

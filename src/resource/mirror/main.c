@@ -8,10 +8,10 @@
 #include "monitor/check/types/mirror_lag.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
-#include "resource/mirror/integrity/scrub.h"
+#include "resource/mirror/integrity/checker.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/net/keys.h"
 #include "resource/mirror/net/listener.h"
-#include "resource/mirror/problems.h"
 #include "resource/mirror/replica/change_hook.h"
 #include "resource/mirror/request/request.h"
 #include "resource/mirror/scan/skip.h"
@@ -76,16 +76,6 @@ static void lag_server_update(const struct mirror_status *s, int64_t heard_ms, b
                                       .since_contact_ms = now - (heard_ms ? heard_ms : lag_state.began_ms)};
 }
 
-static struct lag_response get_current_lag(void)
-{
-        LOCK_SCOPE(&lag_state.lock);
-        struct lag_response l = lag_state.lag;
-        int64_t since = mirror_now_ms() - lag_state.at_ms;
-        l.behind_ms += since;
-        l.since_contact_ms = lag_state.owned ? l.since_contact_ms + since : 0;
-        return l;
-}
-
 /* Answers one query for the replication lag and closes the connection. This is a mirror_connection_fn. */
 static void lag_server_handle_connection(void *user, int fd)
 {
@@ -94,7 +84,12 @@ static void lag_server_handle_connection(void *user, int fd)
 
         if (recv(fd, question, sizeof(question), MSG_WAITALL) == sizeof(question) &&
             lag_is_request(question)) {
-                struct lag_response l = get_current_lag();
+                pthread_mutex_lock(&lag_state.lock);
+                struct lag_response l = lag_state.lag;
+                int64_t since = mirror_now_ms() - lag_state.at_ms;
+                l.behind_ms += since;
+                l.since_contact_ms = lag_state.owned ? l.since_contact_ms + since : 0;
+                pthread_mutex_unlock(&lag_state.lock);
                 (void)send(fd, line, lag_format_response(&l, line), MSG_NOSIGNAL);
         }
         close(fd);

@@ -3,11 +3,9 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "resource/mirror/problems.h"
 #include "resource/mirror/scan/content.h"
 
 #include <fcntl.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -71,10 +69,12 @@ void mirror_set_primary_links(struct mirror *m, const struct ip *links, size_t c
 
 void mirror_set_fork(struct mirror *m, struct mirror_fork_status fork)
 {
-        LOCK_SCOPE(&m->lock);
-        if (memcmp(&m->fork, &fork, sizeof(fork)) != 0)
-                mirror_wake_main_thread(m);
+        pthread_mutex_lock(&m->lock);
+        bool changed = memcmp(&m->fork, &fork, sizeof(fork)) != 0;
         m->fork = fork;
+        pthread_mutex_unlock(&m->lock);
+        if (changed)
+                mirror_wake_main_thread(m);
 }
 
 /* Waits briefly for a burst of file events to end. An immediate scan would be useless: with coarse
@@ -96,11 +96,9 @@ static void wait_for_file_events_to_settle(const struct mirror *m)
 /* Polls in short slices, because setting `stop`, `shutdown_requested` or `wake` does not interrupt poll(). */
 void mirror_wait_for_event(struct mirror *m, int ms)
 {
-        struct pollfd p = {.fd = m->file_events ? file_events_fd(m->file_events) : -1, .events = POLLIN};
-
         for (int64_t until = mirror_now_ms() + ms, left = ms; left > 0 && !atomic_load(&m->stop);
              left = until - mirror_now_ms())
-                if (poll(&p, 1, left < 50 ? (int)left : 50) > 0) {
+                if (file_events_wait(m->file_events, span_ms(left < 50 ? left : 50))) {
                         wait_for_file_events_to_settle(m);
                         return;
                 } else if (atomic_load(&m->shutdown_requested) || atomic_exchange(&m->wake, false)) {
@@ -122,20 +120,24 @@ void mirror_set_status_text(struct mirror *m, const char *format, ...)
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
         text_trim_partial_utf8(text);
-        LOCK_SCOPE(&m->lock);
-        if (strcmp(m->status.error_text, text) != 0)
-                mirror_wake_main_thread(m);
+        pthread_mutex_lock(&m->lock);
+        bool changed = strcmp(m->status.error_text, text) != 0;
         text_copy(m->status.error_text, sizeof(m->status.error_text), text);
+        pthread_mutex_unlock(&m->lock);
+        if (changed)
+                mirror_wake_main_thread(m);
 }
 
 void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *is)
 {
-        LOCK_SCOPE(&m->lock);
-        if (strcmp(m->status.error_text, is->error_text) != 0 ||
-            m->status.position.timeline != is->position.timeline)
-                mirror_wake_main_thread(m);
+        pthread_mutex_lock(&m->lock);
+        bool changed = strcmp(m->status.error_text, is->error_text) != 0 ||
+                       m->status.position.timeline != is->position.timeline;
         m->status = *is;
         m->status.last_message_ms = mirror_now_ms();
+        pthread_mutex_unlock(&m->lock);
+        if (changed)
+                mirror_wake_main_thread(m);
 }
 
 /* --- The problems, which the main thread includes in each status message --- */

@@ -131,6 +131,25 @@ void mirror_wake_main_thread(struct mirror *m);
 void mirror_set_status_text(struct mirror *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *is);
 
+/* --- Problems ---
+ *
+ * The problems that haven-mirror reports to `haven health`. Any thread may call these functions.
+ *
+ * Each code needs a problem type in the table in resource/types/mirror/problems.c. On a receiver, which has
+ * no haven-core, the log and the status of the systemd unit show the cause. */
+
+#define MIRROR_PROBLEM_QUARANTINED "mirror-files-quarantined"
+#define MIRROR_PROBLEM_UNSUPPORTED "mirror-attributes-unsupported"
+
+/* Raises a problem. It lasts until it is cleared, even if the node changes its role. A repeated call replaces
+ * the cause. */
+void mirror_problem_set(const char *code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void mirror_problem_clear(const char *code);
+/* Copies the cause of the problem to `cause`. Returns false and copies nothing if the problem is not set. */
+bool mirror_problem_get(const char *code, char *cause, size_t size);
+/* Adds the current problems to a status message. */
+void mirror_problems_report(struct mirror_status *s);
+
 /* --- manifest/history.c: the tree's history. Unless noted, each function runs its own transaction. --- */
 /* Sets up `m->hash` with the hash seed, which all nodes share. If `seed` is NULL, the seed in the manifest is
  * used. A seed that differs from the stored one resets the manifest. Returns false if no hash is

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/entry.h"
-#include "resource/mirror/problems.h"
+#include "resource/mirror/mirror.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,8 +3,8 @@
 
 #include "base/text.h"
 #include "resource/mirror/fs/tree.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/net/protocol.h"
-#include "resource/mirror/problems.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -10,7 +10,6 @@
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/mirror/mirror.h"
-#include "resource/mirror/problems.h"
 
 #include <dirent.h>
 #include <fcntl.h>

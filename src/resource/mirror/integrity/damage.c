@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/lock.h"
-#include "resource/mirror/problems.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/request/format.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/file_events.h"
@@ -25,8 +25,7 @@
 #define PATH_DISPLAY_MAX        80 /* trailing bytes of a path that fit into a problem's message */
 #define ENTRY_SIZE_WITHOUT_PATH offsetof(struct damaged_file, path)
 
-static const char *const damage_type_names[DAMAGE_TYPE_COUNT] = {"damaged", "unreadable", "unrecorded",
-                                                                 "ambiguous"};
+const char *const damage_type_names[DAMAGE_TYPE_COUNT] = {"damaged", "unreadable", "unrecorded", "ambiguous"};
 
 /* The list of damaged files, sorted by inode. Each entry is a `struct damaged_file` that is truncated after
  * the null byte of its path. */
@@ -194,11 +193,6 @@ enum damage_type damage_classify(int fd)
                            ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL) &&
                            !any_btrfs_lacks_checksums();
         return checksummed ? DAMAGE_MANIFEST_WRONG : DAMAGE_AMBIGUOUS;
-}
-
-const char *damage_type_name(enum damage_type kind)
-{
-        return damage_type_names[kind];
 }
 
 void damage_describe(const struct damaged_file *d, char *text, size_t size)

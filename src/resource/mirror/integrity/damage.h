@@ -49,7 +49,7 @@ uint64_t damage_generation(void);
 /* Determines the kind of damage for an open file whose content differs from the recorded one although its
  * timestamps match. */
 enum damage_type damage_classify(int fd);
-const char *damage_type_name(enum damage_type kind);
+extern const char *const damage_type_names[DAMAGE_TYPE_COUNT];
 /* Formats a description that is meant to follow the file's name in a message. */
 void damage_describe(const struct damaged_file *d, char *text, size_t size);
 /* Reports the damaged files as problems in `haven health` and as entries in `haven mirror list`. */

@@ -131,18 +131,6 @@ static int execute_sql(struct manifest *m, const char *sql)
         return m->error;
 }
 
-static int read_schema_version(struct manifest *m)
-{
-        sqlite3_stmt *s = NULL;
-        int layout = -1;
-
-        if (sqlite3_prepare_v2(m->db, "PRAGMA user_version", -1, &s, NULL) == SQLITE_OK &&
-            sqlite3_step(s) == SQLITE_ROW)
-                layout = sqlite3_column_int(s, 0);
-        sqlite3_finalize(s);
-        return layout;
-}
-
 /* With these settings, a power failure may undo a commit but does not damage the database. A lost commit is
  * harmless: the node then merely reports an older replication position than it has. */
 #define JOURNAL_PRAGMAS "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
@@ -153,7 +141,11 @@ static int create_schema(struct manifest *m)
         char sql[64];
 
         execute_sql(m, JOURNAL_PRAGMAS);
-        int layout = read_schema_version(m);
+        sqlite3_stmt *s = NULL;
+        bool readable = sqlite3_prepare_v2(m->db, "PRAGMA user_version", -1, &s, NULL) == SQLITE_OK &&
+                        sqlite3_step(s) == SQLITE_ROW;
+        int layout = readable ? sqlite3_column_int(s, 0) : -1;
+        sqlite3_finalize(s);
         if (layout != 0 && layout != SCHEMA_VERSION)
                 return -EUCLEAN;
         snprintf(sql, sizeof(sql), "PRAGMA user_version = %d", SCHEMA_VERSION);

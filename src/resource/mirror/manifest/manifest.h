@@ -108,8 +108,8 @@ struct manifest_query;
              manifest_cursor_next(&(c));)
 /* Gets the first row, or returns false. `ret_row` may be NULL. */
 bool manifest_first(struct manifest_query *query, struct manifest_row *ret_row);
-typedef bool manifest_row_fn(void *user, const char *dir,
-                             const struct manifest_row *r); /* returns false to stop */
+/* The callback returns false to stop. */
+typedef bool manifest_row_fn(void *user, const char *dir, const struct manifest_row *r);
 void manifest_visit(struct manifest_query *query, manifest_row_fn *on_row, void *user);
 
 struct manifest_cursor {

@@ -3,7 +3,6 @@
 #include "resource/mirror/primary/primary.h"
 
 #include "resource/mirror/mirror.h"
-#include "resource/mirror/problems.h"
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include <errno.h>

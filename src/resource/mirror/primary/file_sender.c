@@ -3,7 +3,7 @@
 
 #include "resource/mirror/apply/in_place.h"
 #include "resource/mirror/fs/sparse.h"
-#include "resource/mirror/integrity/scrub.h"
+#include "resource/mirror/integrity/checker.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/net/chunk.h"
 

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/ipc.h"
-#include "resource/mirror/problems.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include <pthread.h>

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/mirror/mirror.h"
-#include "resource/mirror/problems.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "resource/mirror/apply/symlink_order.h"
 #include "resource/mirror/integrity/repair.h"
-#include "resource/mirror/problems.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/replica/change_hook.h"
 #include "resource/mirror/trash/deletions.h"
 

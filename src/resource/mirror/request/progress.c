@@ -5,8 +5,8 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
+#include "resource/mirror/integrity/checker.h"
 #include "resource/mirror/integrity/repair.h"
-#include "resource/mirror/integrity/scrub.h"
 #include "resource/mirror/primary/requests.h"
 #include "resource/mirror/scan/skip.h"
 
@@ -81,14 +81,14 @@ static bool send_backlog_row(void *user, const struct backlog_entry *e)
             ((e->source == BACKLOG_SCAN || e->source == BACKLOG_SQLITE_SIDECARS) &&
              has_disappeared(&l->tree, e->path)))
                 return true;
-        json_t *row = json_pack("{s:s, s:s, s:I}", "state", backlog_state_name(e->state), "reason", e->reason,
-                                "since", (json_int_t)e->since);
+        json_t *row = json_pack("{s:s, s:s, s:I}", "state", backlog_state_names[e->state], "reason",
+                                e->reason, "since", (json_int_t)e->since);
         return request_send_reply_row(l->request, request_set_file_name(row, "path", e->path));
 }
 
 static bool send_pending_path_row(const struct list_context *l, const char *path, const char *reason)
 {
-        json_t *row = json_pack("{s:s, s:s, s:s, s:n}", "state", backlog_state_name(BACKLOG_PENDING), "node",
+        json_t *row = json_pack("{s:s, s:s, s:s, s:n}", "state", backlog_state_names[BACKLOG_PENDING], "node",
                                 l->replica, "reason", reason, "since");
 
         return request_send_reply_row(l->request, request_set_file_name(row, "path", path));
@@ -468,7 +468,7 @@ static void verify_and_count_file(struct verification *v, const char *dir, struc
         d.failure[0] = '\0';
         damage_describe(&d, reason, sizeof(reason));
         json_t *row = json_pack("{s:I, s:s, s:s}", "inode", (json_int_t)d.inode, "state",
-                                damage_type_name(d.kind), "reason", reason);
+                                damage_type_names[d.kind], "reason", reason);
         json_array_append_new(v->mismatches, request_set_file_name(row, "path", d.path));
 }
 

@@ -66,14 +66,11 @@ int64_t reread_oldest_change(const struct scan *l);
 /* Moves the queue to `l->rescan_paths`. */
 void reread_end(struct scan *l);
 
-/* --- growing_files.c ---
+/* --- Growing files ---
  *
  * Lets the primary hash a large file that has grown by reading it once, or by reading only its new part
  * (mirror rule M25). Only the scanning thread may call these functions. */
 
-/* Computes the hash of the first `st->st_size` bytes. Returns false if the file is small, has changed in
- * other ways than by appending, or cannot be read. */
-bool growing_files_hash(struct scan *l, const struct scan_target *t, const struct stat *st);
 /* Stops watching for appends to all growing files, and closes their fanotify descriptors. */
 void growing_files_unwatch_all(void);
 

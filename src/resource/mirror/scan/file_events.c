@@ -133,9 +133,7 @@ struct file_events *file_events_new(const struct mirror_tree *t)
                                       O_RDONLY);
         if (w->fd == -1 ||
             fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENT_MASK, t->root, NULL) == -1) {
-                int error = errno;
                 file_events_free(w);
-                errno = error;
                 return NULL;
         }
         ignore_work_area(w, t);
@@ -155,11 +153,6 @@ void file_events_include_own_changes(struct file_events *w)
         w->ignored_pid = 0;
 }
 
-int file_events_fd(const struct file_events *w)
-{
-        return w->fd;
-}
-
 int file_events_pending(const struct file_events *w)
 {
         int n = 0;
@@ -169,7 +162,7 @@ int file_events_pending(const struct file_events *w)
 
 bool file_events_wait(const struct file_events *w, span timeout)
 {
-        struct pollfd p = {.fd = w->fd, .events = POLLIN};
+        struct pollfd p = {.fd = w ? w->fd : -1, .events = POLLIN};
         /* The timeout is less than a second. */
         struct timespec t = {.tv_nsec = timeout.us > 0 ? timeout.us * 1000 : 0};
 

@@ -15,11 +15,9 @@ struct file_events *file_events_new(const struct mirror_tree *t);
 void file_events_free(struct file_events *w);
 /* Reports this process's own changes as well. For tests that change the tree themselves. */
 void file_events_include_own_changes(struct file_events *w);
-/* Returns a descriptor that becomes readable when events are queued. */
-int file_events_fd(const struct file_events *w);
 /* Returns a number that grows with the amount of queued events. */
 int file_events_pending(const struct file_events *w);
-/* Waits at most `timeout`, which must be less than a second. Returns true if events are queued. */
+/* Waits at most `timeout`, which must be less than a second. Returns true if events are queued. `w` may be NULL. */
 bool file_events_wait(const struct file_events *w, span timeout);
 /* Returns true if it is certain that the open file has not been written since `since_ms`
  * (mirror_now_ms()). Only the events that file_events_read() has read so far count. */

@@ -288,14 +288,6 @@ bool scan_is_unchanged(const struct manifest_row *r, const struct stat *st)
                S_ISREG(st->st_mode) && r->item.type == ITEM_FILE && r->item.size == (uint64_t)st->st_size;
 }
 
-/* Returns true if the directory is new at this name. A directory that has replaced another one contains
- * different files, for which there are no file events. */
-static bool is_new_directory(const struct manifest_row *old, const struct stat *st)
-{
-        return S_ISDIR(st->st_mode) &&
-               (!old || old->item.type != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
-}
-
 /* If a database directory has just been created, tells the replicas to delete the files in it and returns
  * true. Database directories are not replicated, but some files may have been sent before the directory was
  * recognized as one. */
@@ -436,7 +428,9 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 keep_primary_attributes(&old->item, &is);
         if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, t))
                 return false;
-        bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &t->st);
+        /* A directory that has replaced another one contains different files, for which there are no events. */
+        bool goes_on = is.type == ITEM_DIRECTORY && (!old || old->item.type != ITEM_DIRECTORY ||
+                                                     old->missing || old->inode != t->st.st_ino);
         if (!old || !item_equal(&old->item, &is))
                 record_change(l, t);
         else if (t->ctime != old->ctime || t->st.st_ino != old->inode)

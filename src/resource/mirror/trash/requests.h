@@ -30,13 +30,13 @@ void trash_handle_list_request(struct mirror_request *r);
 void trash_handle_fetch_request(struct mirror_request *r);
 /* Handles `discard`: deletes the quarantined files below the path, or those in the array "entries". */
 void trash_handle_discard_request(struct mirror_request *r);
-/* Handles the request `restore` on the primary (restore.c), which restores the deleted and quarantined entries
+/* Handles the request `restore` on the primary, which restores the deleted and quarantined entries
  * below the path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name"
  * and "address". `restore-quarantined` leaves out the deleted files; with "force", it replaces existing
  * files. */
 void trash_handle_restore_request(struct mirror_request *r);
 
-/* --- restore.c ---
+/* --- Restored entries ---
  *
  * Creates restored entries in the primary's tree. An existing entry is never discarded (mirror rule M30).
  *

@@ -11,7 +11,7 @@
 #define STATUS_STALE_AFTER        span_s(10)
 #define REPLICATION_STALLED_AFTER span_s(30)
 
-/* The problems that haven-mirror detects itself (resource/mirror/problems.h). */
+/* The problems that haven-mirror detects itself (resource/mirror/mirror.h). */
 static const struct problem_type *const helper_problem_types[] = {
         &problem_mirror_files_damaged,
         &problem_mirror_files_differ,

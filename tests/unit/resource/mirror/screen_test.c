@@ -2,8 +2,8 @@
 #include "scene.h"
 
 #include "base/text.h"
+#include "resource/mirror/integrity/checker.h"
 #include "resource/mirror/integrity/repair.h"
-#include "resource/mirror/integrity/scrub.h"
 #include "resource/mirror/scan/file_events.h"
 
 #include <fcntl.h>
