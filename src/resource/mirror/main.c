@@ -9,7 +9,6 @@
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/integrity/checker.h"
-#include "resource/mirror/mirror.h"
 #include "resource/mirror/net/keys.h"
 #include "resource/mirror/net/listener.h"
 #include "resource/mirror/replica/change_hook.h"
