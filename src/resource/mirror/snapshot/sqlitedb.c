@@ -338,8 +338,10 @@ bool sqlitedb_is_truncated(int fd)
 /* Returns true if a commit is in progress in a database that has no valid journal (as with journal_mode
  * MEMORY or OFF). Only the exclusive lock reveals such a commit. With locking_mode EXCLUSIVE, however, the
  * lock is never released. In that mode each commit ends by clearing the journal, so a journal that is not
- * older than the database means that the commit has ended. */
-static bool is_committing(int fd, const struct stat *file, const struct stat *journal)
+ * older than the database means that the commit has ended. So does a cleared journal that SQLite keeps open,
+ * because a commit that shrinks the database truncates the file last. */
+static bool is_committing(int dir, const char *name, int fd, const struct stat *file,
+                          const struct stat *journal)
 {
         struct flock lock = {
                 .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = SHARED_LOCK_OFFSET, .l_len = 1};
@@ -349,7 +351,8 @@ static bool is_committing(int fd, const struct stat *file, const struct stat *jo
                 return false;
         bool uses_wal = read_at(fd, header, sizeof(header), 0) == 1 &&
                         memcmp(header, file_magic, sizeof(file_magic)) == 0 && header[18] == 2;
-        return !uses_wal &&
+        auto_close int log = sqlitedb_open_sidecar(dir, name, SIDECAR_JOURNAL, &(struct stat){0});
+        return !uses_wal && (log < 0 || !content_has_writer(log)) &&
                (!journal->st_ino || item_timespec_ns(&journal->st_mtim) < item_timespec_ns(&file->st_mtim));
 }
 
@@ -376,7 +379,7 @@ int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_
                 return 0;
         }
         db->log_file = (struct stat){0};
-        db->committing = is_committing(fd, &db->file, &journal);
+        db->committing = is_committing(dir, name, fd, &db->file, &journal);
         return log == -ENOENT ? 0 : log;
 }
 

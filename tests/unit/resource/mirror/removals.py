@@ -208,7 +208,7 @@ REMOVALS = [
     ("M24", "the rollback journal is not applied to the snapshot", "snapshot/sqlitedb.c",
      ": apply_journal(db, copy)", ": 0", "snapshot an_unfinished_transaction_is_not_published"),
     ("M24", "a database without a journal is published during a commit", "snapshot/sqlitedb.c",
-     "is_committing(fd, &db->file, &journal)", "false", "snapshot a_transaction_without_a_journal_counts_as_lag"),
+     "is_committing(dir, name, fd, &db->file, &journal)", "false", "snapshot a_transaction_without_a_journal_counts_as_lag"),
     ("M24", "the sidecar files of a database are published", "snapshot/sqlitedb.c",
      "is_database ? classify_sidecar_file(dir, name, sidecar)", "false ? classify_sidecar_file(dir, name, sidecar)",
      "snapshot commits_in_the_wal_arrive_in_the_database"),

@@ -194,6 +194,19 @@ static void an_unfinished_transaction_is_not_published(void **state)
         }
 }
 
+static void a_commit_that_shrinks_an_exclusive_database_arrives(void **state)
+{
+        app_start(0);
+        app_run("PRAGMA auto_vacuum = FULL\nPRAGMA locking_mode = EXCLUSIVE\n" FILL
+                "DELETE FROM t WHERE rowid > 200\n");
+        sh(0, "touch -d -1second a/shop.db-journal"); /* The clock may tick before the truncation. */
+        replicate();
+        assert_int_equal(sum_on(1), 200);
+        app_run("PRAGMA journal_mode = OFF\n" LARGE_TRANSACTION); /* The journal stays, but is closed. */
+        replicate();
+        assert_int_equal(sum_on(1), 200);
+}
+
 static void a_transaction_without_a_journal_counts_as_lag(void **state)
 {
         app_start(0);
@@ -615,6 +628,7 @@ int main(int argc, char **argv)
                 CASE(commits_in_the_wal_arrive_in_the_database),
                 CASE(a_commit_in_the_wal_counts_as_lag_until_it_is_published),
                 CASE(an_unfinished_transaction_is_not_published),
+                CASE(a_commit_that_shrinks_an_exclusive_database_arrives),
                 CASE(a_transaction_without_a_journal_counts_as_lag),
                 CASE(the_transaction_of_a_crashed_application_is_not_published),
                 CASE(a_commit_before_the_first_full_scan_is_no_loss),
