@@ -216,6 +216,8 @@ static int perform_handshake(struct mirror_replica *f)
         proto_decode_welcome(&r, &w);
         if (r.failed)
                 return -EBADMSG;
+        if (f->scan_pending && w.timeline != timelines_newest(&f->applier.local_history).timeline)
+                return -EAGAIN;
         error = check_stale_primary(f, w.timeline < hello.newest_timeline);
         error = error ? error : check_fork(f, &w);
         if (error)
@@ -268,6 +270,7 @@ int replica_connect_primary(struct mirror_replica *f, int fd)
 
 void replica_disconnect_primary(struct mirror_replica *f)
 {
+        f->mirror->fully_scanned &= !f->scan_pending;
         if (atomic_exchange(&f->mirror->connected, false))
                 mirror_wake_main_thread(f->mirror);
         mirror_register_replica_socket(f->mirror, -1);

@@ -4,6 +4,8 @@
 
 #include "base/text.h"
 
+#include <errno.h>
+
 #define BUSY_SCAN_INTERVAL_MS 1000 /* ms between scans of the files that change continuously */
 #define PULL_INTERVAL_MS      200  /* ms between requests to the primary during a periodic scan */
 #define SCAN_PAUSE_FACTOR     10   /* pause after a full scan, as a multiple of the scan's duration */
@@ -63,8 +65,26 @@ static void scan_changed_paths(struct mirror_replica *f)
                         m->fully_scanned = false;
         }
         busy_files_scan_end(k->busy_files);
+        if (f->scan_pending) /* The list of all files is of use only after the full scan. */
+                return;
         f->needs_full_listing |= k->changes > 0;
         k->changes = 0;
+}
+
+static bool add_queued_path(void *paths, const struct queued_change *w)
+{
+        path_set_add_name(paths, w->dir, w->name);
+        return true;
+}
+
+int replica_scan_queued_paths(struct mirror_replica *f)
+{
+        struct path_set paths = {0};
+
+        for (enum batch_phase phase = BATCH_DIRECTORIES; phase <= BATCH_DELETIONS; phase++)
+                change_queue_for_each(f->scan.manifest, phase, CHANGE_WAITING, add_queued_path, &paths);
+        scan_dirty_paths(&f->scan, &paths);
+        return f->scan.errors > 0 || f->scan.rescan_paths.needs_full_scan ? -EAGAIN : 0;
 }
 
 struct periodic_scan {
@@ -109,6 +129,8 @@ static bool run_periodic_scan(struct mirror_replica *f)
         bool whole =
                 scan_full_tree(&f->scan, manifest_is_empty(m->manifest) ? NULL : replicate_during_scan, &s);
 
+        m->fully_scanned &= !f->scan_pending || (whole && f->scan.errors == 0);
+        f->scan_pending = false;
         f->needs_full_listing |= f->scan.changes > 0;
         text_copy(f->read_error, sizeof(f->read_error), f->scan.errors > 0 ? f->scan.error_text : "");
         schedule_scan(f, whole ? mirror_now_ms() - began - s.pull_time_ms : 0);
@@ -126,11 +148,12 @@ bool replica_scan_tree(struct mirror_replica *f)
 
         read_events(f);
         k->hash = f->applier.hash = m->hash;
-        k->changes = k->deferred = k->errors = 0;
-        if (m->fully_scanned && f->channel && mirror_now_ms() >= f->next_full_scan_ms &&
+        k->deferred = k->errors = 0;
+        if (m->fully_scanned && f->channel && (f->scan_pending || mirror_now_ms() >= f->next_full_scan_ms) &&
             !run_periodic_scan(f))
                 return false;
         if (!m->fully_scanned) {
+                f->scan_pending = false;
                 path_set_clear(&m->dirty_paths);
                 path_set_clear(&k->rescan_paths);
                 k->errors = 0;

@@ -169,6 +169,8 @@ static int receive_changes(struct mirror_replica *f, bool resumes, struct proto_
         error = error ? error : replica_check_id_map(f);
         if (!error && ret_end->abridged && change_queue_predict_digest(m, digest) != ret_end->digest)
                 error = resumes ? -ERESTART : -EBADMSG;
+        if (!error && f->scan_pending)
+                error = ret_end->full_listing ? -EAGAIN : replica_scan_queued_paths(f);
         if (!error && links)
                 symlink_order_after_targets(m, f->mirror->tree.path);
         if (!error && ret_end->full_listing && !ret_end->abridged)
@@ -220,7 +222,7 @@ static void update_lag(struct mirror_replica *f)
         struct version_stamp position = timelines_newest(&f->applier.local_history);
         uint64_t passed = f->applier.passed_version;
 
-        if (position.timeline != f->applier.timeline)
+        if (position.timeline != f->applier.timeline || f->scan_pending)
                 return;
         reach_lag_targets(&f->caught_up_targets, passed > position.version ? passed : position.version,
                           &f->caught_up_ms);
@@ -312,7 +314,7 @@ static void update_lag_after_reply(struct mirror_replica *f, const struct proto_
         else
                 text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), reply->unpublished_reason);
         update_lag(f);
-        if (lacks_only_busy_files(f, reply) && !skips_mount)
+        if (lacks_only_busy_files(f, reply) && !skips_mount && !f->scan_pending)
                 f->received_ms = now;
 }
 
@@ -352,7 +354,7 @@ static int pull_changes_once(struct mirror_replica *f)
                 .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
                 .unfinished = change_queue_count(f->mirror->manifest) + f->root_is_new,
                 .transferring = f->applier.transfers.unfinished,
-                .position = newest.timeline == f->applier.timeline ? newest.version : 0};
+                .position = newest.timeline == f->applier.timeline && !f->scan_pending ? newest.version : 0};
         struct proto_changes_end changes_end = {0};
         int64_t now = mirror_now_ms();
 
@@ -451,6 +453,8 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
                                               .stop = &m->stop,
                                               .busy_files = m->busy_files}};
         f->inline_cache = inline_cache_new();
+        f->scan_pending = !m->fully_scanned && m->hash && !history_is_manifest_rebuilt(m);
+        m->fully_scanned |= f->scan_pending;
         /* An error can be ignored, because each handshake repeats this call. */
         (void)replica_apply_excludes(f, NULL);
         history_close_timeline(m, &f->applier.local_history);

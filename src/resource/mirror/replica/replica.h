@@ -38,6 +38,9 @@ struct mirror_replica {
         struct channel *channel;   /* NULL while not connected to a primary */
         uint64_t received_version; /* the primary has sent all entries up to this version */
         bool needs_full_listing;   /* request the list of all files instead of only the changes */
+        /* The first full scan has not ended, and the manifest of the previous process stands in for it (mirror
+ * rule M11). `fully_scanned` is set meanwhile. */
+        bool scan_pending;
         /* the list of all files has arrived from the primary, and has not been applied completely yet */
         bool applying_full_listing;
         /* ticket number from repair_request_full_comparison() for the current full comparison with the
@@ -94,6 +97,8 @@ void replica_role_end(struct mirror_replica *f);
  * owns, or a negative errno. -ETIMEDOUT is also returned if the role is stopped during the wait. */
 int replica_open_primary_socket(struct mirror *m, const struct ip *owner);
 
+/* Scans the paths of the queued changes, in a transaction. Returns -EAGAIN if a full scan must come first. */
+int replica_scan_queued_paths(struct mirror_replica *f);
 /* Returns the feature bits that this replica announces in PROTO_HELLO (settings.c). */
 uint32_t replica_feature_flags(const struct mirror *m);
 /* Applies the exclude patterns of the replica and of the primary. If `primary` is NULL, its last known

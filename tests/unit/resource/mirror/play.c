@@ -278,6 +278,20 @@ static int fetch_fixed_slice(void *user, const struct queued_change *w, int fd, 
         return replica_fetch_slice(user, &part, fd, offset, UINT32_MAX, ret_end);
 }
 
+void play_start_replica(struct play *p, int i)
+{
+        struct node *n = &p->node[i];
+        struct mirror_replica *f = &n->follow;
+
+        text_copy(n->m.epoch, sizeof(n->m.epoch), p->node[p->owner].m.epoch);
+        replica_role_init(f, &n->m);
+        f->long_poll_ms = 0;
+        f->applier.source.fetch_slice = fetch_fixed_slice;
+        n->follows = true;
+        if (f->scan_pending && replica_scan_tree(f) && connect_to(p, f) == 0 && replica_pull_changes(f) != 0)
+                replica_disconnect_primary(f);
+}
+
 bool play_follow(struct play *p, int i)
 {
         struct node *n = &p->node[i];
@@ -287,12 +301,8 @@ bool play_follow(struct play *p, int i)
         if (i == p->owner || p->owner < 0)
                 return true;
         text_copy(n->m.epoch, sizeof(n->m.epoch), p->node[p->owner].m.epoch);
-        if (!n->follows) {
-                replica_role_init(f, &n->m);
-                f->long_poll_ms = 0;
-                f->applier.source.fetch_slice = fetch_fixed_slice;
-                n->follows = true;
-        }
+        if (!n->follows)
+                play_start_replica(p, i);
         n->m.dirty_paths.needs_full_scan = true; /* nobody tells what was changed here */
         for (int try = 0; try < 5 && !f->channel; try++) {
                 if (n->m.hash && !replica_scan_tree(f))

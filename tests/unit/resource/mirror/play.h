@@ -43,6 +43,8 @@ void play_power_cut(struct play *p, int node);
 void play_lead(struct play *p, int node);
 /* The owner looks until nothing is left to find; where it watches, mostly where it was told. */
 void play_look(struct play *p);
+/* Starts the replica role. If the node may replicate before its first full scan (M11), it asks the owner once. */
+void play_start_replica(struct play *p, int node);
 /* The node asks the owner once. False: it has not got everything. */
 bool play_follow(struct play *p, int node);
 /* All that are on have what the owner has. */

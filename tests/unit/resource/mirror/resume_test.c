@@ -78,6 +78,41 @@ static void after_a_restart_only_files_pass_the_full_scan(void **state)
         sh(1, "test -e current/z; test ! -e b");
 }
 
+static void restart_replica_after(const char *local_command)
+{
+        play_crash(&p, 1);
+        sh(1, local_command);
+        sh(0, "echo new >a/x");
+        play_look(&p);
+        play_start_replica(&p, 1);
+}
+
+static void a_restarted_replica_replicates_before_its_full_scan(void **state)
+{
+        struct mirror_replica *f = &p.node[1].follow;
+
+        restart_replica_after("chmod u+r a/x; echo stray >b/y");
+        assert_int_equal(apply_flush(&f->applier), 0);
+        assert_int_equal(replica_pull_changes(f), 0);
+        sh(1, "grep -q new a/x; grep -q stray b/y");
+        assert_true(f->caught_up_ms == 0 && f->received_ms == 0);
+        assert_true(replica_scan_tree(f));
+        assert_int_equal(replica_pull_changes(f), 0);
+        sh(1, "diff -r . ../../0/tree");
+        assert_true(f->received_ms > 0 && is_aside(1, "stray") && !is_aside(1, "one"));
+}
+
+static void a_replica_that_is_promoted_before_its_full_scan_scans_first(void **state)
+{
+        restart_replica_after("echo stray >a/x; rm b/y");
+        assert_true(is_aside(1, "stray"));
+        p.watches = p.trusts = true;
+        play_lead(&p, 1);
+        assert_int_not_equal(p.node[1].lead.scan.files, 0);
+        play_level(&p);
+        assert_true(is_aside(2, "two"));
+}
+
 static void the_digest_and_its_messages_keep_their_format(void **state)
 {
         static const char request[] = "\0\0\0\0\0\0\0\0\1\0\0\0\0"
@@ -120,6 +155,8 @@ int main(int argc, char **argv)
                 TEST(the_digest_reveals_a_missed_deletion),
                 TEST(an_unnoticed_write_before_the_promotion_is_a_loss),
                 TEST(after_a_restart_only_files_pass_the_full_scan),
+                TEST(a_restarted_replica_replicates_before_its_full_scan),
+                TEST(a_replica_that_is_promoted_before_its_full_scan_scans_first),
                 TEST(the_digest_and_its_messages_keep_their_format),
         };
 
