@@ -286,7 +286,8 @@ other changes, it writes the changed blocks on XFS and btrfs.
 
 On ext4, a replica overwrites the changed blocks of a file of 1 MiB or more in place, if they are at most a quarter of it and 256 MiB, and
 the file is not open and has no hard links. Otherwise it writes the whole file. _open_(2) waits during the write, or fails with
-*O_NONBLOCK*. An interrupted write is undone when haven starts, so start programs that read a replica after haven.
+*O_NONBLOCK*. An interrupted write is visible until haven-mirror starts again and undoes it. When havend starts, the resources of all
+groups except addresses wait up to 30 seconds for that. On a receiver, _haven-mirror.service_ becomes active only afterward.
 
 # ORDER OF CHANGES
 

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "monitor/check/types/mirror_lag.h"
+#include "resource/mirror/apply/in_place.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/integrity/checker.h"
@@ -299,6 +300,7 @@ static size_t receive_from_core(char *text, size_t size, int flags)
                 n = recv(MIRROR_IPC_FD, text, size, flags);
         while (n == -1 && errno == EINTR);
         if (n == 0 || (n == -1 && errno != EAGAIN)) {
+                patch_prepare_exit();
                 if (mirror_main.mirror.tree.root != -1)
                         (void)write_protect_set(&mirror_main.mirror.tree, false);
                 /* Exit without waiting for the other threads; their unfinished work is abandoned. */

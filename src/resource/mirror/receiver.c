@@ -368,11 +368,15 @@ static void format_status(const struct mirror_status *s, char *text, size_t size
                 text_copy(text, size, s->behind_ms < 0 ? "synchronizing" : "up to date");
 }
 
+/* The service is ready once every child has reported, and so has undone an interrupted patch (mirror rule M40). */
 static void send_systemd_status(void)
 {
         char text[4096];
-        size_t n = text_format(text, sizeof(text), "STATUS=");
+        bool ready = true;
 
+        for (size_t i = 0; i < self.file.count; i++)
+                ready &= self.children[i].status_text[0] != '\0';
+        size_t n = text_format(text, sizeof(text), "%sSTATUS=", ready ? "READY=1\n" : "");
         for (size_t i = 0; i < self.file.count; i++)
                 n += text_format(text + n, sizeof(text) - n, "%s%s: %s", i ? "; " : "",
                                  self.children[i].config->path, self.children[i].status_text);
@@ -385,19 +389,19 @@ static bool receive_child_status(struct mirror_child *k)
         static char text[MIRROR_IPC_MESSAGE_MAX];
         static struct mirror_status status;
         ssize_t n = recv(k->socket, text, sizeof(text), MSG_DONTWAIT);
-        char is[sizeof(k->status_text)];
+        bool exited = n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR);
+        char is[sizeof(k->status_text)] = "not replicating";
 
-        if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR))
-                return false;
-        if (n < 0 || !mirror_status_decode(text, (size_t)n, &status))
+        if (n > 0 && mirror_status_decode(text, (size_t)n, &status))
+                format_status(&status, is, sizeof(is));
+        else if (!exited)
                 return true;
-        format_status(&status, is, sizeof(is));
         if (strcmp(is, k->status_text) != 0) {
                 text_copy(k->status_text, sizeof(k->status_text), is);
                 log_info("%s: %s", k->config->path, is);
                 send_systemd_status();
         }
-        return true;
+        return !exited;
 }
 
 /* --- The main loop --- */
@@ -490,7 +494,6 @@ int receiver_main(int argc, char **argv)
         sigprocmask(SIG_BLOCK, &ending, &before);
         sigaction(SIGTERM, &action, NULL);
         sigaction(SIGINT, &action, NULL);
-        notify_systemd("READY=1");
         supervise_children(&before);
         return EXIT_SUCCESS;
 }

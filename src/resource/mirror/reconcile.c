@@ -6,6 +6,7 @@
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "cluster/replication/mirror_timeline.h"
+#include "resource/mirror/apply/in_place.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/stale_mounts.h"
 #include "resource/mirror/fs/tree_metadata.h"
@@ -112,6 +113,7 @@ static bool try_open_tree(void)
                 close_tree();
                 return false;
         }
+        patch_recover(&m->tree); /* Services start as soon as the first status is sent (mirror rule M40). */
         m->file_events = file_events_new(&m->tree);
         if (!m->file_events && errno == EPERM) {
                 char cause[PRIVILEGE_TEXT_SIZE];

@@ -1,6 +1,8 @@
 /* The group operations that are simply passed on to each resource, and queries about a group. */
 #include "resource/engine/group/group_internal.h"
 
+#include "resource/types/mirror/startup.h"
+
 static uint32_t kept_connections(const struct resource *r)
 {
         return resource_get_address(r) ? address_kept_connections(resource_get_address(r)) : 0;
@@ -111,6 +113,17 @@ void resource_group_set_owner(struct resource_group *g, int owner, struct engine
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ops->set_owner)
                         g->resource[i]->ops->set_owner(g->resource[i], owner, epoch, planned);
+}
+
+bool group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r)
+{
+        if (r->ops == &resource_ops_address || r->config.kind == RESOURCE_MIRROR)
+                return false;
+        for (const struct resource_group *other = g->context->groups; other; other = other->next)
+                for (size_t i = 0; i < other->count; i++)
+                        if (mirror_is_recovering(other->resource[i]))
+                                return true;
+        return false;
 }
 
 bool group_delays_switchover(struct resource_group *g)

@@ -323,7 +323,8 @@ static bool step_starting(struct resource_group *g)
                 if (r->state == RESOURCE_STARTING || r->state == RESOURCE_STOPPING ||
                     (awaits_provider && r->ops != &resource_ops_address) || defer_if_time_slice_used(g, r))
                         return false;
-                if (group_waits_for_dependency_reload(g) || group_waits_for_remote_stray(g, r)) {
+                if (group_waits_for_dependency_reload(g) || group_waits_for_remote_stray(g, r) ||
+                    group_waits_for_mirror_recovery(g, r)) {
                         group_schedule_poll(g);
                         return false;
                 }

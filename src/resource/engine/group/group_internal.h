@@ -276,3 +276,5 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
 /* Returns true if this node is the target of a switchover, and a resource still has to catch up on its data
  * before the old owner may stop. */
 bool group_delays_switchover(struct resource_group *g);
+/* Returns true if `r` must not start yet, because it might read a partly written file in any group's mirror. */
+bool group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r);

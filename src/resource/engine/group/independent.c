@@ -194,6 +194,10 @@ bool group_step_independent(struct resource_group *g)
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
                 if (is_managed_here(g, r) && may_start(g, r)) {
+                        if (group_waits_for_mirror_recovery(g, r)) {
+                                group_schedule_poll(g);
+                                return false;
+                        }
                         resource_start(r, g->epoch, false);
                         return true;
                 }

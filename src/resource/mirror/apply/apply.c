@@ -66,7 +66,7 @@ static void quarantine_held_file(struct applier *c, const char *name)
 
 void apply_recover_work_area(struct applier *c)
 {
-        patch_recover(c);
+        patch_recover(c->tree);
         for_each_work_file(c, WORK_DIR_STAGING, discard_staged_file);
         for_each_work_file(c, WORK_DIR_SWAP, quarantine_leftover_swap_file);
 }

@@ -83,4 +83,6 @@ int patch_stage(struct applier *c, const struct queued_change *w, uint64_t numbe
 int patch_apply(struct applier *c, const struct queued_change *w, uint64_t number,
                 struct installed_file *ret_file);
 /* Undoes a patch that a crash has interrupted. */
-void patch_recover(const struct applier *c);
+void patch_recover(const struct mirror_tree *tree);
+/* Waits until no file is partly patched, and blocks further patches. */
+void patch_prepare_exit(void);

@@ -24,6 +24,8 @@
 #define RECORD_BYTES      4096
 #define READER_WAIT_MS    50 /* how long a reader may delay a patch before the file is copied instead */
 
+static pthread_mutex_t overwrite_lock = PTHREAD_MUTEX_INITIALIZER;
+
 enum side { OLD, NEW };
 
 /* The stored format is this header, followed by records in ascending order. Numbers are little-endian. */
@@ -269,13 +271,20 @@ int patch_apply(struct applier *c, const struct queued_change *w, uint64_t numbe
 
         if (patch == -1 || !manifest_get(c->manifest, w->dir, w->name, &old))
                 return -ESTALE;
+        pthread_mutex_lock(&overwrite_lock);
         int result = has_reflinks(work, patch) ? 0 : overwrite_file(c, w, &old, patch, name, ret_file);
+        pthread_mutex_unlock(&overwrite_lock);
         if (result == UPDATE_IN_PLACE)
                 in_place_record_update(c, old.item.hash);
         if (result == 0)
                 result = stage_patched_copy(c, w, &old, patch, number);
         manifest_row_destroy(&old);
         return result;
+}
+
+void patch_prepare_exit(void)
+{
+        pthread_mutex_lock(&overwrite_lock);
 }
 
 /* --- Recovery --- */
@@ -299,18 +308,18 @@ static bool is_partly_patched(int patch, const struct patch_header *h, int fd, u
         return error || (!complete && (size <= le64toh(h->size[OLD]) || size <= le64toh(h->size[NEW])));
 }
 
-void patch_recover(const struct applier *c)
+void patch_recover(const struct mirror_tree *tree)
 {
         auto_close int patch =
-                openat(c->tree->work_fd[WORK_DIR_STAGING], ACTIVE_PATCH_NAME, O_RDONLY | O_CLOEXEC);
+                openat(tree->work_fd[WORK_DIR_STAGING], ACTIVE_PATCH_NAME, O_RDONLY | O_CLOEXEC);
         struct patch_header h;
         struct stat st;
 
         if (io_pread_all(patch, &h, sizeof(h), 0) < 0)
                 return;
         h.dir[sizeof(h.dir) - 1] = h.name[sizeof(h.name) - 1] = '\0';
-        auto_close int dir = item_path_is_valid(h.dir, h.name) ? tree_open_directory(c->tree, h.dir) : -1;
-        if (dir < 0 || tree_stat(c->tree, dir, h.name, &st) == -1 || st.st_ino != le64toh(h.inode))
+        auto_close int dir = item_path_is_valid(h.dir, h.name) ? tree_open_directory(tree, h.dir) : -1;
+        if (dir < 0 || tree_stat(tree, dir, h.name, &st) == -1 || st.st_ino != le64toh(h.inode))
                 return;
         auto_close int fd = openat(dir, h.name, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         int error = fd == -1 || fsync(fd) == -1 ? -errno : 0;
@@ -319,5 +328,5 @@ void patch_recover(const struct applier *c)
         if (error)
                 log_error(
                         "%s: cannot undo the interrupted update of %s: %s; do not use this node's copy of that file",
-                        c->tree->path, text_sanitize(h.name), strerror(-error));
+                        tree->path, text_sanitize(h.name), strerror(-error));
 }

@@ -14,6 +14,7 @@
 #include "config/node_overrides.h"
 #include "resource/engine/exec/program.h"
 #include "resource/mirror/net/keys.h"
+#include "resource/types/mirror/startup.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -24,6 +25,7 @@
 #define HELPER_RESTART_BACKOFF ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10)})
 
 #define EXIT_TIMEOUT_MS        5000 /* Milliseconds for haven-mirror to exit after its socket is closed. */
+#define RECOVERY_WAIT_S        30   /* A disk that hangs must not keep other groups from starting. */
 #define MESSAGES_PER_ITERATION 16   /* The maximum number of messages read in one loop iteration. */
 
 static struct mirror_resource *as_mirror_resource(struct resource *r)
@@ -251,6 +253,7 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
                         r->context->setup.config->node[r->context->setup.self].name);
         m->status = *status;
         m->has_status = true;
+        m->recovery_deadline = INSTANT_LONG_AGO;
         if (status->role == MIRROR_ROLE_REPLICA && status->received_ms > 0)
                 m->all_received_at =
                         instant_max(m->all_received_at, (instant){.us = status->received_ms * 1000});
@@ -434,6 +437,7 @@ static int mirror_resource_init(struct resource *r)
         r->config.mirror.options = (struct config_mirror){0};
         m->owner = m->last_owner = m->decision.source = -1;
         mirror_placement_init(&m->placement, instant_now());
+        m->recovery_deadline = instant_add(instant_now(), span_s(RECOVERY_WAIT_S));
         m->all_received_at = m->switchover_accepted_at = INSTANT_LONG_AGO;
         r->ineligible = true; /* The node is ineligible until haven-mirror has scanned the files. */
         /* A reload may have replaced an earlier resource that had lowered this node's preference. Start with
@@ -550,6 +554,20 @@ static const char *mirror_resource_status_name(const struct resource *r)
         return r->state == RESOURCE_STOPPED && m->has_status && m->status.role == MIRROR_ROLE_REPLICA
                        ? "follows"
                        : NULL;
+}
+
+bool mirror_is_recovering(const struct resource *r)
+{
+        const struct mirror_resource *m = (const struct mirror_resource *)r;
+        const struct engine_setup *setup = &r->context->setup;
+
+        if (r->config.kind != RESOURCE_MIRROR || instant_reached(instant_now(), m->recovery_deadline))
+                return false;
+        if (m->enabled)
+                return m->helper.running;
+        int g = config_find_group(setup->config, r->group);
+        return g >= 0 &&
+               memchr(setup->config->group[g].node, setup->self, setup->config->group[g].node_count);
 }
 
 const char *resource_get_mirror_status(const struct resource *r)

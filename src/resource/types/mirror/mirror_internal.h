@@ -55,6 +55,8 @@ struct mirror_resource {
         struct mirror_desired_state desired; /* The last command that was sent to haven-mirror. */
         struct mirror_status status;
         bool has_status;
+        /* Programs wait for the first report of haven-mirror, but at most until this time. */
+        instant recovery_deadline;
         /* This node may act as the primary: approve_or_refuse_promotion() has found its files recent enough,
          * or it was already the primary when haven-core restarted. */
         bool promotion_approved;

@@ -3,6 +3,7 @@ import ctypes
 import os
 import resource
 import signal
+import struct
 import time
 
 import pytest
@@ -165,3 +166,32 @@ def test_commits_and_overwrites_beside_the_previous_release(cluster):
             s.sh(primary, commit("shop.db") + OVERWRITE)
             s.wait_alike(primary)
         assert not s.quarantined(replica)
+
+
+def test_programs_of_other_groups_wait_for_the_recovery_of_a_patch(cluster):
+    s = Site(cluster)
+    s.wait_alike("alpha")
+    beta = s.c.machine("beta")
+    seen = os.path.join(beta.directory, "seen")
+    s.c.reconfigure(s.c.text + """group reader {
+    nodes = {beta}
+    everywhere = yes
+    process reader { command = "/bin/sh -c 'cat %s/index.html >%s; exec sleep 999'" }
+}
+""" % (WWW, seen))
+    for name in s.names:
+        s.c[name].haven("reload")
+    wait_for(lambda: os.path.exists(seen), PATIENCE, "the program has started")
+    s.c["beta"].stop()
+    page = os.stat(beta.path(WWW + "/index.html"))
+    with open(beta.path("/mnt/.haven/www/new/patch"), "wb") as f:
+        f.write(struct.pack("<4Q4096s256s", page.st_ino, 5, 5, page.st_mtime_ns, b"", b"index.html"))
+        f.write(struct.pack("<2Q4096s4096s", 0, 4, b"page", b"PAGE"))
+    s.sh("beta", "echo PAge >index.html; rm %s; fsfreeze -f /mnt" % seen)
+    try:
+        s.c["beta"].start()
+        wait_for(lambda: any(g["name"] == "reader" and "starting" in str(g) for g in (s.c["beta"].status() or {"groups": []})["groups"]),
+                 PATIENCE, "the group waits")
+    finally:
+        s.sh("beta", "fsfreeze -u /mnt")
+    assert wait_for(lambda: s.sh("beta", "cat %s || true" % seen), PATIENCE, "the program has read the file") == "page\n"
