@@ -338,7 +338,8 @@ An excluded directory is not created on the replicas, so exclude only the conten
 
 Excluded paths are writable on replicas and receivers. The other paths stay read-only if every pattern covers one whole directory:
 "/cache/\*", or "/cache/" once that directory exists on the replica. The directory is then a mount point there. Any other pattern turns the
-write protection off; the replica then undoes local changes to replicated paths, and quarantines the changed files.
+write protection off, which *haven check* and the log report. The replica then undoes local changes to replicated paths, and quarantines the
+changed files.
 
 When you add a pattern, each node keeps the matching files that it has. When you remove a pattern, the primary's files are replicated, and
 the replicas quarantine their own files where these differ. A replica cannot take over until it has received the files that are no longer

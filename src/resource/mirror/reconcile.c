@@ -289,8 +289,8 @@ static void update_write_protection(void)
 {
         const struct mirror_tree *t = &mirror_main.mirror.tree;
         const char *exclude = mirror_main.mirror.options.exclude;
-        bool on = mirror_main.desired.goal == MIRROR_GOAL_REPLICA && mirror_main.desired.owner[0] &&
-                  write_protect_is_possible(t, exclude);
+        bool wanted = mirror_main.desired.goal == MIRROR_GOAL_REPLICA && mirror_main.desired.owner[0];
+        bool on = wanted && write_protect_is_possible(t, exclude);
         int64_t now = mirror_now_ms();
 
         if (t->root == -1 || mirror_main.running_role == MIRROR_GOAL_PRIMARY)
@@ -302,12 +302,14 @@ static void update_write_protection(void)
                 write_protect_exempt_excluded(t, exclude);
         if (!due)
                 return;
-        if (on && (error == -EPERM || error == -EACCES) && !mirror_main.protect_denied) {
+        if (wanted && (!on || error == -EPERM || error == -EACCES) && !mirror_main.protect_denied) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 
                 log_warning(
                         "%s: local programs can modify this replica, because write protection is unavailable: %s",
-                        t->path, privilege_explain_error(CAP_SYS_ADMIN, error, cause));
+                        t->path,
+                        on ? privilege_explain_error(CAP_SYS_ADMIN, error, cause)
+                           : "an exclude pattern does not name an existing directory");
                 mirror_main.protect_denied = true;
         }
         if (!search || !write_protect_find_writer(t, exclude, mirror_main.writer))

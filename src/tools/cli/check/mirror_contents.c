@@ -77,6 +77,25 @@ static void check_mount_points(const char *tree, const char *exclude)
         mount_table_free(&t);
 }
 
+/* Names the patterns for which write_protect_is_possible() fails. */
+static void check_write_protection(const char *tree, const char *exclude)
+{
+        char dir[PATH_MAX];
+        struct stat st;
+
+        for (const char *at = exclude; pattern_next_directory(exclude, &at, dir, sizeof(dir));) {
+                if (dir[0] && (!pattern_excludes(exclude, dir, true) ||
+                               (lstat(PATH_FORMAT("%s/%s", tree, dir), &st) == 0 && S_ISDIR(st.st_mode))))
+                        continue;
+                const char *pattern = at - 1;
+                while (pattern > exclude && pattern[-1] != '\n')
+                        pattern--;
+                print_file_warning(
+                        tree, PATH_FORMAT("exclude \"%.*s\"", (int)(at - 1 - pattern), pattern),
+                        "turns off the replica's write protection, so local changes are only undone afterward; prefer patterns such as \"/logs/*\"");
+        }
+}
+
 void cli_check_mirror_contents(const struct config_resource *mirror)
 {
         const char *path = mirror->name;
@@ -87,6 +106,7 @@ void cli_check_mirror_contents(const struct config_resource *mirror)
 
         mirror_options_from_config(&mirror->mirror.options, &options);
         check_mount_points(path, options.exclude);
+        check_write_protection(path, options.exclude);
         for (int i = 0; tree && i < SCAN_ENTRIES_MAX && (e = fts_read(tree)) != NULL; i++) {
                 bool directory = e->fts_info == FTS_D;
                 if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* skip haven's own working files */

@@ -50,6 +50,7 @@ def test_only_excluded_directories_are_writable_on_a_replica(cluster, propagatio
     own = {"logs/own", "app/cache/own", "old/cache/own", "tmp/own"}
     wait_for(lambda: all(can_write(s, "beta", path) for path in own), PATIENCE, s.texts)
     assert not can_write(s, "beta", "index.html") and not can_write(s, "beta", "app/new")
+    assert "write protection" not in s.haven("beta", "check", check=False).stderr
 
     s.sh("alpha", "rm -r old tmp; echo file >tmp")
     s.mirror("alpha", "wait")
@@ -73,6 +74,10 @@ def test_excluded_names_are_writable_and_their_directory_stays_deleted(cluster):
     s.mirror("alpha", "wait")
     assert all(can_write(s, "beta", path) for path in ("plugin/error.log", "local.php", "index.html"))
     wait_for(lambda: s.sh("beta", "cat index.html") == "page\n", PATIENCE, s.texts)
+    s.sh("beta", "rm plugin/main.php")
+    wait_for(lambda: "plugin/main.php" in s.files("beta"), PATIENCE, s.texts)
+    warnings = s.haven("beta", "check", check=False).stderr
+    assert all('exclude "%s" turns off' % pattern in warnings for pattern in ("*.log", "/local.php"))
 
     s.sh("alpha", "rm -r plugin")
     s.c.move_when_fit("site", "beta")
