@@ -128,6 +128,30 @@ static void a_rate_limit_is_not_spent_on_a_guess(void **state)
         close(writer);
 }
 
+/* The manifest's value "uploads" is a stored format. */
+static void the_list_of_uploads_keeps_its_format(void **state)
+{
+        static const char sample[] = "7 a/my film\0"
+                                     "18446744073709551615 top";
+        struct manifest *m = p.node[0].m.manifest;
+        char stored[64], expected[64];
+        struct stat st;
+
+        manifest_set_bytes(m, "uploads", sample, sizeof(sample));
+        turn();
+        assert_string_equal(p.node[1].m.status.large_files, "a/my film, top");
+        assert_true(prefetch[0].inode == 7 && prefetch[1].inode == UINT64_MAX);
+
+        begin_upload(UPLOAD);
+        assert_int_equal(fstat(writer, &st), 0);
+        size_t size =
+                1 + text_format(expected, sizeof(expected), "%llu a/upload", (unsigned long long)st.st_ino);
+        assert_int_equal(manifest_get_bytes(m, "uploads", stored, sizeof(stored)), size);
+        assert_memory_equal(stored, expected, size);
+        end_upload("true");
+        assert_int_equal(manifest_get_bytes(m, "uploads", stored, sizeof(stored)), 0);
+}
+
 #define FILM "head -c 12M /dev/urandom >>a/film"
 
 /* Publishes the changes of the command. Returns true if the replica then counts as recent for a failover. */
@@ -286,6 +310,7 @@ int main(int argc, char **argv)
                 TEST(a_long_append_is_passed_and_counts_as_lag),
                 TEST(a_transfer_continues_after_growth_and_a_rename),
                 TEST(too_many_new_files_count_as_lag),
+                TEST(the_list_of_uploads_keeps_its_format),
                 cmocka_unit_test(slices_keep_their_format),
                 cmocka_unit_test(the_announcement_keeps_its_format),
         };
