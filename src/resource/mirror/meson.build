@@ -21,7 +21,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'primary/server.c',
     'primary/shutdown.c', 'primary/sync.c', 'primary/upload.c', 'replica/change_hook.c',
     'replica/connect.c', 'replica/delta.c', 'replica/fetch.c',
-    'replica/inline_cache.c', 'replica/local_scan.c', 'replica/replica.c', 'replica/settings.c',
+    'replica/local_scan.c', 'replica/replica.c', 'replica/settings.c',
     'request/request.c', 'request/progress.c',
     'scan/busy_files.c', 'scan/content.c', 'scan/file_events.c',
     'scan/name_history.c', 'scan/path_set.c', 'scan/scan.c', 'scan/skip.c',

@@ -41,9 +41,6 @@ struct content_source {
         /* Works like fetch_delta(), but passes the changed blocks to patch_add(). Returns -ENOENT if they are
          * too many. */
         int (*fetch_patch)(void *user, const struct queued_change *w, struct patch *p);
-        /* Returns the file's content if the primary sent it together with the change, as it does for small
-         * files. Otherwise returns NULL. The callback may be NULL. */
-        const void *(*get_inline)(void *user, const struct queued_change *w);
         /* Writes the part of the file from `offset` on that the primary sends within `ms` into `fd`, and
          * stores the end of that part. No request may be outstanding. Returns the same values as receive(). */
         int (*fetch_slice)(void *user, const struct queued_change *w, int fd, uint64_t offset, uint32_t ms,
@@ -51,16 +48,16 @@ struct content_source {
         void *user;
 };
 
-/* The maximum number of small files per batch that a replica creates while it is still receiving changes
- * (small_files.c). */
-#define SMALL_FILES_MAX 1024
+/* The files of one batch whose content the primary has sent together with the change, which saves a round trip
+ * (small_files.c). Files beyond these limits are requested separately. */
+#define SMALL_FILES_MAX       2048
+#define SMALL_FILES_BYTES_MAX (4 << 20)
 struct small_files {
         const struct applier *applier;
         /* `count` is the number of files added. All files before the index `next` have been started.
          * `open_count` counts the files that have been started but not yet returned by small_files_take(). */
-        size_t count, next, open_count;
+        size_t count, next, open_count, bytes;
         bool helper_running; /* the helper thread is running */
-        bool has_waiter;     /* small_files_take() is waiting for a file that is being created */
         bool stopping;
         pthread_t helper;
         pthread_mutex_t lock;
@@ -68,8 +65,9 @@ struct small_files {
         struct small_file {
                 uint64_t version;
                 struct item item;
-                const void *bytes;
-                int fd; /* descriptor or negative errno */
+                void *bytes;
+                bool unnamed; /* is created in advance for small_files_take(), instead of being staged */
+                int fd;       /* descriptor or negative errno */
                 bool started, created;
         } file[SMALL_FILES_MAX];
 };
@@ -176,9 +174,8 @@ void apply_switch_timeline(struct applier *c, bool again, bool on);
 /* Starts collecting the small files of a reply from the primary. At most one apply_queued_changes() may run
  * before small_files_end(). */
 void small_files_begin(struct small_files *s, const struct applier *c);
-/* Starts creating a file whose content the primary sent together with the change. The content must remain
- * valid until small_files_end(). */
-void small_files_add(struct small_files *s, const struct queued_change *w);
+/* Keeps the content that the primary sent together with the change `w`, and starts creating the file. */
+void small_files_add(struct small_files *s, const struct queued_change *w, struct reader *content);
 void small_files_end(struct small_files *s);
 /* Applies as many as possible of the entries that the primary has sent (struct queued_change in
  * manifest/manifest.h). `published` is the version up to which the primary has published all changes.
@@ -227,12 +224,6 @@ int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint
 int apply_stage_from_reply(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Hashes received data on its way to the disk. To be called for the data of each reply. */
 void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, uint64_t offset);
-/* Returns the file content that the primary sent together with the change `w`, or NULL if there is none or
- * its hash is wrong. */
-const void *apply_get_inline_content(const struct applier *c, const struct queued_change *w);
-/* Creates the staging file named `number` from the content that the primary sent together with the change
- * `w`. Returns -ENOENT if no content was sent. */
-int apply_stage_from_inline(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Creates the staging file named `number` by a delta transfer, which fetches only the parts that differ from
  * the existing file at the path of `w`. Returns -ENOENT if there is no suitable existing file. */
 int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uint64_t number);
@@ -273,6 +264,8 @@ bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR
 bool apply_can_discard_old_file(struct applier *c, const char *path, const struct manifest_row *r);
 /* Adds the bytes from `from` to `to` of the file to `c->hash`. Returns 0 or a negative errno. */
 int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to);
+/* Returns true if the data in `c->hash` has the hash that the primary announced (mirror rule M12). */
+bool apply_hash_matches(const struct applier *c, const struct item *is);
 /* Fills the empty file `to` with a reflink or a copy of `from`. */
 int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size);
 /* Links the open file as `name` in the directory `at`. Returns 0 or a negative errno. */
@@ -295,6 +288,8 @@ void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
                               const struct installed_file *s);
 /* Returns the small file that was prepared for `w`, or NULL. */
 struct small_file *small_files_find(struct small_files *s, const struct queued_change *w);
+/* Creates the staging file named `number`. Returns 0 or a negative errno. */
+int small_files_stage(const struct applier *c, const struct small_file *f, uint64_t number);
 /* Waits until the small file is safe against a power failure. Returns a descriptor that the caller must
  * close, or a negative errno. May be called only once for each file. */
 int small_files_take(struct small_files *s, struct small_file *f);

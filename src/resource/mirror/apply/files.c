@@ -81,11 +81,10 @@ static void stage_new_file(struct apply_round *r, struct round_entry *p)
 {
         struct applier *c = r->applier;
         bool file = p->change.item.type == ITEM_FILE;
-        int error = file ? apply_stage_from_inline(c, &p->change, p->work_number) : -ENOENT;
+        int error = p->small_file ? small_files_stage(c, p->small_file, p->work_number)
+                                  : apply_stage_from_local(c, &p->change, p->work_number);
 
         p->state = STAGE_NONE;
-        if (error == -ENOENT)
-                error = apply_stage_from_local(c, &p->change, p->work_number);
         if (error == -ENOENT && file && p->change.item.size >= APPLY_LARGE_FILE_BYTES) {
                 receive_all_replies(r);
                 error = r->error                            ? r->error
@@ -136,7 +135,7 @@ static void stage_entry(struct apply_round *r, struct round_entry *p)
                 return;
         }
         p->small_file = small_files_find(&c->small_files, &p->change);
-        if (p->small_file) {
+        if (p->small_file && p->small_file->unnamed) {
                 p->state = STAGE_SMALL_FILE;
                 return;
         }

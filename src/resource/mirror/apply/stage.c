@@ -75,6 +75,14 @@ int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to)
         return at == to ? 0 : -ESTALE;
 }
 
+bool apply_hash_matches(const struct applier *c, const struct item *is)
+{
+        uint8_t hash[MIRROR_HASH_SIZE];
+
+        hash_end(c->hash, hash);
+        return memcmp(hash, is->hash, MIRROR_HASH_SIZE) == 0;
+}
+
 void apply_start_writeback(int fd, uint64_t size, uint64_t *out)
 {
         if (size < *out + APPLY_WRITEBACK_BYTES)
@@ -243,38 +251,6 @@ int apply_stage_from_local(struct applier *c, const struct queued_change *w, uin
                 return entry_create(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
                                     &w->item, -1);
         return w->item.type == ITEM_FILE ? stage_file(c, w, number) : -EINVAL;
-}
-
-const void *apply_get_inline_content(const struct applier *c, const struct queued_change *w)
-{
-        const void *bytes = c->source.get_inline ? c->source.get_inline(c->source.user, w) : NULL;
-        uint8_t hash[MIRROR_HASH_SIZE];
-
-        if (!bytes)
-                return NULL;
-        hash_begin(c->hash);
-        hash_add(c->hash, bytes, w->item.size);
-        hash_end(c->hash, hash);
-        /* Accept the content only if it has the hash that the primary announced (mirror rule M12). */
-        return memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) == 0 ? bytes : NULL;
-}
-
-int apply_stage_from_inline(struct applier *c, const struct queued_change *w, uint64_t number)
-{
-        const void *bytes = apply_get_inline_content(c, w);
-
-        if (!bytes)
-                return -ENOENT;
-        int fd = apply_create_staged_file(c, number);
-        if (fd < 0)
-                return fd;
-        int error = io_pwrite_all(fd, bytes, w->item.size, 0);
-        if (!error)
-                error = apply_file_attributes(fd, &w->item);
-        close(fd);
-        if (error)
-                apply_remove_staged_file(c, number);
-        return error;
 }
 
 void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, uint64_t offset)

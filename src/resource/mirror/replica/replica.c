@@ -17,10 +17,9 @@
 /* The long-poll time while applied changes have not been flushed to disk. It is short so that the flush is
  * not delayed much, but lets a batch that follows soon share the flush. */
 #define UNFLUSHED_LONG_POLL_MS 50
-#define INLINE_BYTES_MAX       (4 << 20) /* maximum bytes of inline file content in one reply */
-#define RECONNECT_DELAY_MS     300       /* maximum ms between connection attempts */
-#define DISK_FULL_RETRY_MS     3000      /* ms before a retry when the disk is full */
-#define ROLE_COMMAND_WAIT_MS   1000      /* ms to wait for haven-core to name a primary */
+#define RECONNECT_DELAY_MS     300  /* maximum ms between connection attempts */
+#define DISK_FULL_RETRY_MS     3000 /* ms before a retry when the disk is full */
+#define ROLE_COMMAND_WAIT_MS   1000 /* ms to wait for haven-core to name a primary */
 /* While any change is unapplied, the replica keeps the files that it has replaced, in case they were only
  * renamed. It keeps them at most this many ms, because some changes can never be applied. */
 #define KEEP_REPLACED_FILES_MAX_MS 60000
@@ -39,13 +38,6 @@ static int request_content(void *user, const struct queued_change *w, uint64_t o
 
         return replica_request_file(f, offset > 0 ? PROTO_GET_RANGE : PROTO_GET_FILE, w, offset,
                                     w->item.size);
-}
-
-static const void *get_inline_content(void *user, const struct queued_change *w)
-{
-        struct mirror_replica *f = user;
-
-        return f->inline_cache ? inline_cache_get(f->inline_cache, w->item.hash, w->item.size) : NULL;
 }
 
 static int receive_content(void *user, const struct queued_change *w, int fd)
@@ -145,10 +137,8 @@ static int receive_changes(struct mirror_replica *f, bool resumes, struct proto_
                         id_map_translate(&f->id_map, &root);
                         f->root = root;
                         f->root_is_new = true;
-                } else if (tag == PROTO_INLINE_CONTENT && f->inline_cache) {
-                        size_t n = reader_remaining(&r);
-                        inline_cache_put(f->inline_cache, last.item.hash, reader_get_bytes(&r, n), n);
-                        small_files_add(&f->applier.small_files, &last);
+                } else if (tag == PROTO_INLINE_CONTENT) {
+                        small_files_add(&f->applier.small_files, &last, &r);
                 } else if (tag == PROTO_OWNER_NAME) {
                         id_map_receive_name(&f->id_map, &r);
                 } else if (tag == PROTO_UPLOAD) {
@@ -351,7 +341,7 @@ static int pull_changes_once(struct mirror_replica *f)
                 .full_listing = f->needs_full_listing || f->received_version == 0,
                 .long_poll_ms = unsynced && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
                                                                                      : f->long_poll_ms,
-                .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
+                .inline_budget = SMALL_FILES_BYTES_MAX,
                 .unfinished = change_queue_count(f->mirror->manifest) + f->root_is_new,
                 .transferring = f->applier.transfers.unfinished,
                 .position = newest.timeline == f->applier.timeline && !f->scan_pending ? newest.version : 0};
@@ -379,8 +369,6 @@ static int pull_changes_once(struct mirror_replica *f)
         error = error ? error : receive_changes(f, ask.resume_from.timeline != 0, &changes_end);
         error = error ? error : apply_received_changes(f, &changes_end);
         small_files_end(&f->applier.small_files);
-        if (f->inline_cache)
-                inline_cache_clear(f->inline_cache);
         error = error ? error : save_position(f);
         error = error ? error : transfer_end_batch(&f->applier);
         if (error)
@@ -444,7 +432,6 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
                                                             .receive = receive_content,
                                                             .fetch_delta = replica_fetch_delta,
                                                             .fetch_patch = replica_fetch_patch,
-                                                            .get_inline = get_inline_content,
                                                             .fetch_slice = replica_fetch_slice,
                                                             .user = f}},
                                      .scan = {.tree = &m->tree,
@@ -452,7 +439,6 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
                                               .exclude = &m->exclude,
                                               .stop = &m->stop,
                                               .busy_files = m->busy_files}};
-        f->inline_cache = inline_cache_new();
         f->scan_pending = !m->fully_scanned && m->hash && !history_is_manifest_rebuilt(m);
         m->fully_scanned |= f->scan_pending;
         /* An error can be ignored, because each handshake repeats this call. */
@@ -469,8 +455,6 @@ void replica_role_end(struct mirror_replica *f)
         f->mirror->fully_scanned &= !f->applier.needs_rescan;
         id_map_end(&f->id_map);
         inner_mounts_destroy(&f->scan.mounts);
-        inline_cache_free(f->inline_cache);
-        f->inline_cache = NULL;
         item_destroy(&f->root);
         f->root = (struct item){0};
         path_set_move(&f->scan.rescan_paths, &f->mirror->dirty_paths);

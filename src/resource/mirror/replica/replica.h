@@ -7,7 +7,6 @@
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/net/channel.h"
 #include "resource/mirror/net/protocol.h"
-#include "resource/mirror/replica/inline_cache.h"
 #include "resource/mirror/scan/scan.h"
 
 #define REPLICA_SCAN_INTERVAL_MS 60000 /* minimum interval between full scans, in ms */
@@ -62,7 +61,6 @@ struct mirror_replica {
         struct lag_targets caught_up_targets, received_targets;
         struct copy_progress progress;
         uint64_t slice_end; /* the offset at which the last slice ended */
-        struct inline_cache *inline_cache;
         struct id_map id_map;
         struct item root; /* wanted attributes of the root directory; ITEM_DELETED until received */
         bool root_is_new;

@@ -79,8 +79,6 @@ static void turn_off(struct node *n)
                 pthread_join(n->follow.applier.sync_thread, NULL);
         n->follow.applier.sync_running = false;
         id_map_end(&n->follow.id_map);
-        inline_cache_free(n->follow.inline_cache);
-        n->follow.inline_cache = NULL;
         item_destroy(&n->follow.root);
         n->follow.root = (struct item){0};
         file_events_free(n->m.file_events);
