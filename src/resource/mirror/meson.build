@@ -7,7 +7,7 @@ mirror_ipc = declare_dependency(link_with: mirror_ipc_lib, dependencies: [base, 
 # Replicates a directory. Most of the code is a library, so that tests can run it without haven-core.
 if sqlite.found() and zstd.found() and xxhash.found()
   mirror_lib = static_library(
-    'mirror', 'backlog.c', 'mirror.c', 'apply/apply.c', 'apply/files.c', 'apply/in_place.c', 'apply/install.c',
+    'mirror', 'backlog.c', 'mirror.c', 'apply/apply.c', 'apply/in_place.c', 'apply/install.c',
     'apply/rename.c', 'apply/safety.c', 'apply/small_files.c',
     'apply/stage.c', 'apply/symlink_order.c', 'apply/sync.c', 'apply/transfer.c', 'fs/attributes.c',
     'fs/entry.c', 'fs/id_map.c', 'fs/identity.c', 'fs/sparse.c', 'fs/stale_mounts.c',

@@ -2,9 +2,10 @@
  * Also computes the position that the batch reaches (mirror rule M17). */
 #include "resource/mirror/apply/apply.h"
 
+#include "base/directory.h"
 #include "base/text.h"
+#include "resource/mirror/apply/in_place.h"
 #include "resource/mirror/apply/rename.h"
-#include "resource/mirror/apply/round.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/scan/detect.h"
@@ -18,9 +19,46 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A round (the portion of a batch that is applied at once) ends when its files reach this total size, or at
- * ROUND_FILES_MAX files. */
+/* A round is the portion of a batch that is loaded into memory at once. It ends at either of these limits. */
 #define ROUND_BYTES_MAX (64U << 20)
+#define ROUND_FILES_MAX 1024
+
+/* How far a replica has got in preparing the new file for one change. */
+enum stage_state {
+        STAGE_NONE, /* no new file has been prepared */
+        /* the whole file has been requested */
+        STAGE_REQUESTED,
+        STAGE_APPENDED_DATA_REQUESTED, /* the appended part has been requested */
+        STAGE_APPEND_MISMATCH, /* the reply has shown that the file changed in other ways than by appending */
+        STAGE_UPDATE_IN_PLACE, /* the file in the tree is to be changed in place */
+        STAGE_PATCH,           /* the changed blocks are in the work area */
+        STAGE_READY,           /* complete in the work area */
+        STAGE_SMALL_FILE,      /* being created by small_files.c */
+        STAGE_HARD_LINK,       /* to be created as a hard link to the entry with the index `link_source` */
+        STAGE_INSTALLED        /* moved into the mirrored directory */
+};
+
+/* One change from the primary, together with the replica's progress in applying it. */
+struct round_entry {
+        struct queued_change change;
+        uint64_t work_number;
+        enum stage_state state;
+        size_t link_source;
+        struct small_file *small_file;
+        struct installed_file installed;
+        struct in_place_update update;
+        int error; /* result of in_place_apply_update() */
+};
+
+struct apply_round {
+        struct applier *applier;
+        size_t count;
+        uint64_t bytes;
+        struct round_entry *entries;           /* array of ROUND_FILES_MAX entries */
+        size_t answered;                       /* the entries before this index have no outstanding request */
+        size_t outstanding, outstanding_bytes; /* number and total size of the outstanding requests */
+        int error;
+};
 
 bool apply_is_stop_requested(const struct applier *c)
 {
@@ -29,61 +67,41 @@ bool apply_is_stop_requested(const struct applier *c)
 
 /* --- Recovery and timeline changes --- */
 
-/* Calls `visit` for each file in one subdirectory of the work area. */
-static void for_each_work_file(struct applier *c, enum work_dir part,
-                               void (*visit)(struct applier *c, const char *name))
+/* The manifest has no record of these files, so their original paths are unknown. */
+static void quarantine_leftover_files(struct applier *c, enum work_dir part)
 {
-        int own = openat(c->tree->work_fd[part], ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        DIR *d = own == -1 ? NULL : fdopendir(own);
+        auto_closedir DIR *d = tree_open_stream(c->tree->work_fd[part], "");
 
-        for (struct dirent *e; d && (e = readdir(d));)
+        for (const struct dirent *e; (e = directory_next(d));)
                 if (e->d_name[0] != '.')
-                        visit(c, e->d_name);
-        if (d)
-                closedir(d);
-        else if (own != -1)
-                close(own);
-}
-
-static void discard_staged_file(struct applier *c, const char *name)
-{
-        in_place_recover_append(c, name);
-        if (unlinkat(c->tree->work_fd[WORK_DIR_STAGING], name, 0) == -1)
-                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], name, AT_REMOVEDIR);
-}
-
-static void quarantine_leftover_swap_file(struct applier *c, const char *name)
-{
-        apply_quarantine_file(c, WORK_DIR_SWAP, name, name);
-}
-
-/* Quarantines a replaced file that is left in WORK_DIR_HELD. The manifest has no record of the file, so its
- * original path is unknown. */
-static void quarantine_held_file(struct applier *c, const char *name)
-{
-        apply_quarantine_file(c, WORK_DIR_HELD, name, name);
+                        apply_quarantine_file(c, part, e->d_name, e->d_name);
 }
 
 void apply_recover_work_area(struct applier *c)
 {
+        auto_closedir DIR *d = tree_open_stream(c->tree->work_fd[WORK_DIR_STAGING], "");
+
         patch_recover(c->tree);
-        for_each_work_file(c, WORK_DIR_STAGING, discard_staged_file);
-        for_each_work_file(c, WORK_DIR_SWAP, quarantine_leftover_swap_file);
+        for (const struct dirent *e; (e = directory_next(d));) {
+                in_place_recover_append(c, e->d_name);
+                if (e->d_name[0] != '.' && unlinkat(dirfd(d), e->d_name, 0) == -1)
+                        unlinkat(dirfd(d), e->d_name, AT_REMOVEDIR);
+        }
+        quarantine_leftover_files(c, WORK_DIR_SWAP);
 }
 
 void apply_quarantine_held_files(struct applier *c)
 {
-        char file[WORK_NAME_SIZE];
         struct held_file h;
 
         manifest_begin(c->manifest);
         rename_finish_pending(c, true);
         while (manifest_find_expired_held_file(c->manifest, INT64_MAX, &h)) {
-                apply_quarantine_file(c, WORK_DIR_HELD, apply_work_file_name(h.work_number, file), h.path);
+                apply_quarantine_file(c, WORK_DIR_HELD, WORK_NAME(h.work_number), h.path);
                 manifest_remove_held_file(c->manifest, h.work_number);
         }
         (void)manifest_commit(c->manifest);
-        for_each_work_file(c, WORK_DIR_HELD, quarantine_held_file);
+        quarantine_leftover_files(c, WORK_DIR_HELD);
 }
 
 void apply_switch_timeline(struct applier *c, bool again, bool on)
@@ -130,13 +148,11 @@ static bool add_change_to_round(void *user, const struct queued_change *w)
         struct apply_round *r = user;
         struct round_entry *p = &r->entries[r->count];
 
+        p->change = *w;
         if (item_copy(&w->item, &p->change.item) < 0) {
                 r->error = -ENOMEM;
                 return false;
         }
-        struct item is = p->change.item;
-        p->change = *w;
-        p->change.item = is;
         p->state = STAGE_NONE;
         r->count++;
         r->bytes += w->item.size;
@@ -151,10 +167,12 @@ static void clear_round(struct apply_round *r)
         r->bytes = 0;
 }
 
-void round_load_queued_changes(struct apply_round *r, enum batch_phase part)
+/* Loads the next changes that this batch has not attempted yet. Returns false when the phase has ended. */
+static bool load_round(struct apply_round *r, enum batch_phase part)
 {
         clear_round(r);
         change_queue_for_each(r->applier->manifest, part, CHANGE_WAITING, add_change_to_round, r);
+        return r->count > 0 && !r->error && !apply_is_stop_requested(r->applier);
 }
 
 /* Keeps the change in the queue for the next batch. */
@@ -179,7 +197,8 @@ static void report_failure(struct applier *c, const struct queued_change *w, con
                     "cannot be updated: %s; haven keeps trying", reason);
 }
 
-void round_record_change_result(struct applier *c, const struct queued_change *w, int error)
+/* A successful change leaves the queue; a failed one stays for the next batch. */
+static void record_result(struct applier *c, const struct queued_change *w, int error)
 {
         if (!error) {
                 change_queue_remove(c->manifest, w->dir, w->name);
@@ -231,12 +250,10 @@ static bool is_in_skipped_directory(struct applier *c, const char *dir)
         for (c->cached_dir_skipped = false;
              path[0] && !c->cached_dir_skipped && !path_is_within(c->cached_dir, path);
              text_copy(path, sizeof(path), above)) {
-                struct manifest_row r;
+                auto_row struct manifest_row r = {0};
                 const char *name = item_path_split(path, above);
-                if (!manifest_get(c->manifest, above, name, &r))
-                        continue;
-                c->cached_dir_skipped = r.item.type == ITEM_SKIPPED && r.stamp.timeline == 0;
-                manifest_row_destroy(&r);
+                c->cached_dir_skipped = manifest_get(c->manifest, above, name, &r) &&
+                                        r.item.type == ITEM_SKIPPED && r.stamp.timeline == 0;
         }
         text_copy(c->cached_dir, sizeof(c->cached_dir), dir);
         return c->cached_dir_skipped;
@@ -246,21 +263,14 @@ static bool is_in_skipped_directory(struct applier *c, const char *dir)
 
 static int set_directory_attributes(struct applier *c, const struct queued_change *w)
 {
-        int above = tree_open_directory(c->tree, w->dir);
-        int fd = above < 0 ? -1 : openat(above, w->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        auto_close int above = tree_open_directory(c->tree, w->dir);
+        auto_close int fd =
+                above < 0 ? -1 : openat(above, w->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         int error = above < 0 ? above : fd == -1 ? -errno : apply_file_attributes(fd, &w->item);
-        struct manifest_row r = {.name = (char *)w->name,
-                                 .item = w->item,
-                                 .stamp = w->stamp,
-                                 .content_version = w->content_version,
-                                 .name_version = w->name_version};
+        struct manifest_row r = apply_row_from_change(w);
 
         if (!error)
                 manifest_put(c->manifest, w->dir, &r);
-        if (fd != -1)
-                close(fd);
-        if (above >= 0)
-                close(above);
         return error;
 }
 
@@ -268,11 +278,7 @@ static int set_directory_attributes(struct applier *c, const struct queued_chang
  * unchanged on this node. */
 static int record_skipped_entry(struct applier *c, const struct queued_change *w)
 {
-        struct manifest_row r = {.name = (char *)w->name,
-                                 .item = w->item,
-                                 .stamp = w->stamp,
-                                 .content_version = w->content_version,
-                                 .name_version = w->name_version};
+        struct manifest_row r = apply_row_from_change(w);
         struct manifest_rows rows;
         char path[ITEM_PATH_SIZE];
 
@@ -326,46 +332,43 @@ static bool is_local_only_entry(struct applier *c, const struct queued_change *w
 
         if (r->item.type != ITEM_SKIPPED || r->stamp.timeline == 0 || w->item.type == ITEM_SKIPPED)
                 return r->item.type == ITEM_SKIPPED && r->stamp.timeline == 0;
-        int fd = tree_open_directory(c->tree, w->dir);
+        auto_close int fd = tree_open_directory(c->tree, w->dir);
         bool is = fd >= 0 && fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
                   (tree_is_mount(c->tree, w->dir, w->name) ||
                    (S_ISDIR(st.st_mode) ? detect_database_directory(fd, w->name)
                                         : !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)));
-        if (fd >= 0)
-                close(fd);
         if (is)
                 manifest_put(c->manifest, w->dir, &own);
         return is;
 }
 
-/* There are three such cases. The replica may already have the entry as published. The name may be local to
+/* If the change must not or need not modify the tree, records its result and returns true.
+ *
+ * There are three such cases. The replica may already have the entry as published. The name may be local to
  * this node: the change then fails, unless the primary skips the name too. Or an ancestor may be local. The
  * change is then dropped, because the failed change of that ancestor stands for everything below it. When the
  * ancestor stops being local, the scan finds a local change, and the primary sends all entries again. */
-bool round_settle_without_writing(struct applier *c, const struct queued_change *w)
+static bool settle_without_writing(struct applier *c, const struct queued_change *w)
 {
         char path[ITEM_PATH_SIZE];
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (is_in_skipped_directory(c, w->dir)) {
                 c->unchanged++;
-                round_record_change_result(c, w, 0);
+                record_result(c, w, 0);
                 return true;
         }
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
                 return false;
         bool own = is_local_only_entry(c, w, &r), here = !own && item_equal(&r.item, &w->item);
         if (here && (w->item.type != ITEM_SKIPPED || r.stamp.version != VERSION_SKIPPED)) {
-                r.stamp = w->stamp;
-                r.content_version = w->content_version;
-                r.name_version = w->name_version;
-                manifest_update_stamp(c->manifest, w->dir, &r);
+                struct manifest_row stamped = apply_row_from_change(w);
+                manifest_update_stamp(c->manifest, w->dir, &stamped);
         }
         /* Adding or removing entries locally may have changed the directory's mtime, and scans do not notice
          * that. Have restore_directory_mtimes() set it again. */
         if (here && r.item.type == ITEM_DIRECTORY && item_path_join(w->dir, w->name, path))
                 path_set_add_dir(&c->modified_dirs, path);
-        manifest_row_destroy(&r);
         if (own && w->item.type != ITEM_SKIPPED) {
                 postpone_change(c, w);
                 report_failure(
@@ -376,7 +379,7 @@ bool round_settle_without_writing(struct applier *c, const struct queued_change 
                 c->obstructed = true;
         } else if (own || here) {
                 c->unchanged++;
-                round_record_change_result(c, w, 0);
+                record_result(c, w, 0);
         }
         return own || here;
 }
@@ -385,13 +388,11 @@ static int apply_directories(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
 
-        for (round_load_queued_changes(r, BATCH_DIRECTORIES);
-             r->count > 0 && !r->error && !apply_is_stop_requested(c);
-             round_load_queued_changes(r, BATCH_DIRECTORIES))
+        while (load_round(r, BATCH_DIRECTORIES))
                 for (size_t i = 0; i < r->count; i++) {
                         const struct queued_change *w = &r->entries[i].change;
-                        if (!round_settle_without_writing(c, w))
-                                round_record_change_result(c, w, apply_directory(c, w, published));
+                        if (!settle_without_writing(c, w))
+                                record_result(c, w, apply_directory(c, w, published));
                 }
         return r->error;
 }
@@ -400,22 +401,296 @@ static int apply_directories(struct apply_round *r, uint64_t published)
 static void restore_directory_mtimes(struct applier *c)
 {
         char above[ITEM_PATH_SIZE];
-        struct manifest_row r;
 
         path_set_sort(&c->modified_dirs);
         for (size_t i = 0; i < c->modified_dirs.count; i++) {
                 const char *name = item_path_split(c->modified_dirs.dir[i], above);
-                if (!name[0] || !manifest_get(c->manifest, above, name, &r))
+                auto_row struct manifest_row r = {0};
+                if (!name[0] || !manifest_get(c->manifest, above, name, &r) || r.item.type != ITEM_DIRECTORY)
                         continue;
-                int fd = r.item.type == ITEM_DIRECTORY ? tree_open_directory(c->tree, c->modified_dirs.dir[i])
-                                                       : -1;
-                if (fd >= 0) {
-                        (void)apply_file_mtime(fd, r.item.mtime);
-                        close(fd);
-                }
-                manifest_row_destroy(&r);
+                auto_close int fd = tree_open_directory(c->tree, c->modified_dirs.dir[i]);
+                (void)apply_file_mtime(fd, r.item.mtime);
         }
         path_set_clear(&c->modified_dirs);
+}
+
+/* --- Files and symbolic links: each round is prepared in the work area, and then put into the tree --- */
+
+#define PIPELINE_REQUESTS_MAX 128 /* maximum number of pipelined requests */
+/* The maximum total size of the pipelined request messages. The limit keeps the primary from having to wait
+ * for the remaining requests. */
+#define PIPELINE_BYTES_MAX 32768
+
+static bool find_hard_link_source(struct apply_round *r, size_t i)
+{
+        struct round_entry *p = &r->entries[i];
+
+        for (size_t j = 0; p->change.item.hard_link_id && j < i; j++)
+                if (r->entries[j].state != STAGE_NONE && r->entries[j].state != STAGE_HARD_LINK &&
+                    item_equal(&r->entries[j].change.item, &p->change.item)) {
+                        p->state = STAGE_HARD_LINK;
+                        p->link_source = j;
+                        return true;
+                }
+        return false;
+}
+
+static void receive_reply(struct apply_round *r)
+{
+        struct applier *c = r->applier;
+
+        while (r->entries[r->answered].state != STAGE_REQUESTED &&
+               r->entries[r->answered].state != STAGE_APPENDED_DATA_REQUESTED)
+                r->answered++;
+        struct round_entry *p = &r->entries[r->answered++];
+        bool tail = p->state == STAGE_APPENDED_DATA_REQUESTED;
+        int result = tail ? in_place_receive_appended_data(c, &p->change, p->work_number, &p->update)
+                          : apply_stage_from_reply(c, &p->change, p->work_number);
+        p->state = result == 0 ? STAGE_READY : result == UPDATE_IN_PLACE ? STAGE_UPDATE_IN_PLACE : STAGE_NONE;
+        if (tail && result == -ENOENT)
+                p->state = STAGE_APPEND_MISMATCH;
+        else if (result == -ENOTCONN)
+                r->error = result;
+        else if (result < 0)
+                record_result(c, &p->change, result);
+}
+
+static void receive_all_replies(struct apply_round *r)
+{
+        for (r->outstanding_bytes = 0; r->outstanding > 0 && !r->error; r->outstanding--)
+                receive_reply(r);
+}
+
+static void request_content(struct apply_round *r, struct round_entry *p, enum stage_state made)
+{
+        struct applier *c = r->applier;
+
+        r->error = c->source.request(c->source.user, &p->change,
+                                     made == STAGE_APPENDED_DATA_REQUESTED ? p->update.old_size : 0);
+        p->state = made;
+        r->outstanding_bytes += strlen(p->change.dir) + strlen(p->change.name) + 32;
+        if (++r->outstanding == PIPELINE_REQUESTS_MAX || r->outstanding_bytes > PIPELINE_BYTES_MAX)
+                receive_all_replies(r);
+}
+
+static int stage_difference(struct applier *c, struct round_entry *p)
+{
+        int error = patch_stage(c, &p->change, p->work_number);
+
+        if (!error)
+                p->state = STAGE_PATCH;
+        return error == -ENOENT ? apply_stage_from_delta(c, &p->change, p->work_number) : error;
+}
+
+/* Creates a new file from local data, by a delta transfer, or by requesting the whole file from the
+ * primary. */
+static void stage_new_file(struct apply_round *r, struct round_entry *p)
+{
+        struct applier *c = r->applier;
+        bool file = p->change.item.type == ITEM_FILE;
+        int error = p->small_file ? small_files_stage(c, p->small_file, p->work_number)
+                                  : apply_stage_from_local(c, &p->change, p->work_number);
+
+        p->state = STAGE_NONE;
+        if (error == -ENOENT && file && p->change.item.size >= APPLY_LARGE_FILE_BYTES) {
+                receive_all_replies(r);
+                error = r->error                            ? r->error
+                        : transfer_has_begun(c, &p->change) ? -ENOENT
+                                                            : stage_difference(c, p);
+                if (error == -ENOENT)
+                        error = transfer_stage_file(c, &p->change, p->work_number);
+                if (error == -ENOTCONN)
+                        r->error = error;
+        }
+        if (r->error)
+                return;
+        if (error == -ENOENT && file)
+                request_content(r, p, STAGE_REQUESTED);
+        else if (error)
+                record_result(c, &p->change, error);
+        else if (p->state != STAGE_PATCH)
+                p->state = STAGE_READY;
+}
+
+/* Fetches the appended part of a file, in slices if it is large. */
+static void stage_append(struct apply_round *r, struct round_entry *p)
+{
+        int error = -ENOENT;
+
+        if (!p->update.moved && p->change.item.size - p->update.old_size >= APPLY_LARGE_FILE_BYTES) {
+                receive_all_replies(r);
+                error = r->error ? r->error : transfer_fetch_tail(r->applier, &p->change, p->update.old_size);
+        }
+        if (error == -ENOENT) {
+                request_content(r, p, STAGE_APPENDED_DATA_REQUESTED);
+        } else if (error == -ENOTCONN) {
+                r->error = error;
+        } else if (error) {
+                record_result(r->applier, &p->change, error);
+        } else {
+                p->state = STAGE_APPENDED_DATA_REQUESTED;
+                receive_reply(r); /* The transfer takes the place of the reply. */
+        }
+}
+
+static void stage_entry(struct apply_round *r, struct round_entry *p)
+{
+        struct applier *c = r->applier;
+
+        if (p->change.item.type == ITEM_SYMLINK && symlink_order_must_wait(c, &p->change)) {
+                record_result(c, &p->change, -EINPROGRESS);
+                return;
+        }
+        p->small_file = small_files_find(&c->small_files, &p->change);
+        if (p->small_file && p->small_file->unnamed) {
+                p->state = STAGE_SMALL_FILE;
+                return;
+        }
+        if (apply_stage_hard_link(c, &p->change, p->work_number) == 0) {
+                p->state = STAGE_READY;
+                return;
+        }
+        switch (p->change.item.type == ITEM_FILE && !transfer_has_begun(c, &p->change)
+                        ? in_place_plan_update(c, &p->change, p->work_number, &p->update)
+                        : UPDATE_NONE) {
+        case UPDATE_NONE: stage_new_file(r, p); break;
+        case UPDATE_REUSED_RENAMED_FILE: p->state = STAGE_READY; break;
+        case UPDATE_ATTRIBUTES: p->state = STAGE_UPDATE_IN_PLACE; break;
+        case UPDATE_APPEND: stage_append(r, p); break;
+        }
+}
+
+static void stage_files(struct apply_round *r)
+{
+        struct applier *c = r->applier;
+
+        for (size_t i = 0; i < r->count && !r->error && !apply_is_stop_requested(c); i++) {
+                struct round_entry *p = &r->entries[i];
+                p->work_number = c->next_work_number++;
+                if (!settle_without_writing(c, &p->change) && !find_hard_link_source(r, i))
+                        stage_entry(r, p);
+        }
+        receive_all_replies(r);
+        r->answered = 0;
+        for (size_t i = 0; i < r->count && !r->error && !apply_is_stop_requested(c); i++)
+                if (r->entries[i].state == STAGE_APPEND_MISMATCH)
+                        stage_new_file(r, &r->entries[i]);
+        receive_all_replies(r);
+        /* If a request for appended data got no reply, remove the staging file, which may be a hard link to a file
+ * in the mirrored directory. */
+        for (size_t i = 0; i < r->count; i++)
+                if (r->entries[i].state == STAGE_APPENDED_DATA_REQUESTED)
+                        apply_remove_staged_file(c, r->entries[i].work_number);
+}
+
+/* For each entry of `r` that is a hard link to another entry of `r`, creates the link in the staging
+ * directory. */
+static void stage_hard_links(struct apply_round *r)
+{
+        int at = r->applier->tree->work_fd[WORK_DIR_STAGING];
+
+        for (size_t i = 0; i < r->count; i++) {
+                struct round_entry *p = &r->entries[i];
+                if (p->state != STAGE_HARD_LINK)
+                        continue;
+                if (r->entries[p->link_source].state == STAGE_UPDATE_IN_PLACE ||
+                    r->entries[p->link_source].state == STAGE_PATCH) {
+                        /* The file to link to is updated in place, so it is not in the staging directory.
+                         * Leave this entry queued; it is linked with the next portion of the batch. */
+                        p->state = STAGE_NONE;
+                        continue;
+                }
+                bool made = r->entries[p->link_source].state == STAGE_READY &&
+                            linkat(at, WORK_NAME(r->entries[p->link_source].work_number), at,
+                                   WORK_NAME(p->work_number), 0) == 0;
+                p->state = made ? STAGE_READY : STAGE_NONE;
+                if (!made)
+                        record_result(r->applier, &p->change, -ESTALE);
+        }
+}
+
+/* Prepares to move the staged files of `r` into the mirrored directory (mirror rule M12). The files are
+ * flushed to disk, so that a power failure cannot leave them incomplete. The manifest must have free space,
+ * because an installed file without a manifest row would be mistaken for a local change. */
+static int prepare_for_install(struct apply_round *r)
+{
+        uint64_t number[ROUND_FILES_MAX];
+        size_t count = 0, small = 0;
+
+        for (size_t i = 0; i < r->count; i++)
+                if (r->entries[i].state == STAGE_READY)
+                        number[count++] = r->entries[i].work_number;
+                else
+                        small += r->entries[i].state == STAGE_SMALL_FILE ||
+                                 r->entries[i].state == STAGE_PATCH ||
+                                 r->entries[i].state == STAGE_UPDATE_IN_PLACE;
+        if (count + small > 0 && !manifest_has_free_space(r->applier->manifest))
+                return -ENOSPC;
+        int error = rename_sync_journal(r->applier);
+        return error ? error : apply_sync_staged_files(r->applier, number, count);
+}
+
+static int install_entry(struct apply_round *r, struct round_entry *p, int not_ready, uint64_t published)
+{
+        auto_close int file =
+                p->state == STAGE_SMALL_FILE ? small_files_take(&r->applier->small_files, p->small_file) : -1;
+
+        if (p->state == STAGE_SMALL_FILE && file < 0)
+                return file;
+        if (p->state == STAGE_PATCH && !not_ready)
+                not_ready = patch_apply(r->applier, &p->change, p->work_number, &p->installed);
+        if (not_ready == UPDATE_IN_PLACE)
+                return 0;
+        if (not_ready && file == -1)
+                apply_remove_staged_file(r->applier, p->work_number);
+        return not_ready ? not_ready
+                         : apply_install_entry(r->applier, &p->change, p->work_number, file, published,
+                                               &p->installed);
+}
+
+/* Moves all staged files of `r` into the mirrored directory, and only then records them in the manifest. In
+ * this order, applications see the new files without waiting for manifest updates. Recording them earlier
+ * would gain nothing, because the rows are committed only after all these files have been processed. */
+static void install_staged_files(struct apply_round *r, int not_ready, uint64_t published)
+{
+        for (size_t i = 0; i < r->count; i++) {
+                struct round_entry *p = &r->entries[i];
+                if (p->state == STAGE_UPDATE_IN_PLACE)
+                        p->error = not_ready ? not_ready
+                                             : in_place_apply_update(r->applier, &p->change, p->work_number,
+                                                                     &p->update);
+                if (p->state != STAGE_READY && p->state != STAGE_SMALL_FILE && p->state != STAGE_PATCH)
+                        continue;
+                int error = install_entry(r, p, not_ready, published);
+                p->state = error ? STAGE_NONE : STAGE_INSTALLED;
+                if (error)
+                        record_result(r->applier, &p->change, error);
+        }
+        for (struct round_entry *p = r->entries; p < r->entries + r->count; p++)
+                if (p->state == STAGE_INSTALLED) {
+                        apply_record_in_manifest(r->applier, &p->change, &p->installed);
+                        record_result(r->applier, &p->change, 0);
+                } else if (p->state == STAGE_UPDATE_IN_PLACE) {
+                        record_result(r->applier, &p->change,
+                                      in_place_finish_update(r->applier, &p->change, p->work_number,
+                                                             &p->update, p->error));
+                }
+}
+
+static int apply_files(struct apply_round *r, uint64_t published)
+{
+        struct applier *c = r->applier;
+
+        while (load_round(r, BATCH_FILES)) {
+                stage_files(r);
+                stage_hard_links(r);
+                install_staged_files(r, prepare_for_install(r), published);
+                int failed = manifest_commit(c->manifest);
+                manifest_begin(c->manifest);
+                c->needs_rescan |= failed != 0;
+                r->error = r->error ? r->error : failed;
+        }
+        return r->error;
 }
 
 /* --- Deletions --- */
@@ -424,14 +699,12 @@ static int apply_deletions(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
 
-        for (round_load_queued_changes(r, BATCH_DELETIONS);
-             r->count > 0 && !r->error && !apply_is_stop_requested(c);
-             round_load_queued_changes(r, BATCH_DELETIONS))
+        while (load_round(r, BATCH_DELETIONS))
                 for (size_t i = 0; i < r->count; i++) {
                         /* A link that waits may still point to this entry. */
                         int error = c->link_waits ? -EINPROGRESS
                                                   : apply_remove_entry(c, &r->entries[i].change, published);
-                        round_record_change_result(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
+                        record_result(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
                 }
         return r->error;
 }
@@ -448,12 +721,10 @@ static bool limit_position_by_unapplied_change(void *user, const struct queued_c
 {
         struct position_context *r = user;
         struct version_stamp held = {0};
-        struct manifest_row row;
+        auto_row struct manifest_row row = {0};
 
-        if (manifest_get(r->applier->manifest, w->dir, w->name, &row)) {
-                held = row.stamp.version == VERSION_SKIPPED ? held : row.stamp;
-                manifest_row_destroy(&row);
-        }
+        if (manifest_get(r->applier->manifest, w->dir, w->name, &row) && row.stamp.version != VERSION_SKIPPED)
+                held = row.stamp;
         /* If the unapplied change is from an earlier timeline, limit the replication position to 0. The file
          * already existed when the current timeline began, so a replica without it has reached no version of
          * that timeline. */
@@ -504,11 +775,8 @@ static void compute_batch_position(struct applier *c, uint64_t published, uint64
 
 int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolved)
 {
-        struct apply_round r = {
-                .applier = c,
-                .entries = malloc(ROUND_FILES_MAX *
-                                  /* This is 4 MiB, so avoid calloc() clearing it for every batch. */
-                                  sizeof(*r.entries))};
+        /* This is 4 MiB, so avoid calloc() clearing it for every batch. */
+        struct apply_round r = {.applier = c, .entries = malloc(ROUND_FILES_MAX * sizeof(*r.entries))};
         int error = r.entries ? 0 : -ENOMEM;
 
         c->applied = c->applied_bytes = c->unfinished = c->superseded = c->unchanged = 0;
@@ -520,7 +788,7 @@ int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolve
         change_queue_begin_batch(c->manifest);
         backlog_pass_begin(BACKLOG_APPLY);
         error = error ? error : apply_directories(&r, published);
-        error = error ? error : round_apply_files(&r, published);
+        error = error ? error : apply_files(&r, published);
         error = error ? error : apply_deletions(&r, published);
         if (!error && !apply_is_stop_requested(c))
                 rename_finish_pending(c, false);

@@ -29,7 +29,7 @@ struct content_source {
         int (*request)(void *user, const struct queued_change *w, uint64_t offset);
         /* Writes the next reply into `fd` at the reply's offset. Returns 0, or -ESTALE if the primary no
          * longer has that content, or -ENOTCONN if the connection is lost. After a local write error such as
-         * -ENOSPC, the rest of the reply is discarded and the error is returned. */
+         * -ENOSPC, the rest of the reply is discarded and the error is returned. So is a negative `fd`. */
         int (*receive)(void *user, const struct queued_change *w, int fd);
         /* Builds the new file in `fd` by a delta transfer. Unchanged parts are copied from the older file
          * `from`, which has `size` bytes, and the rest is fetched from the primary. `fd` already has its
@@ -147,7 +147,6 @@ struct applier {
         span bg_sync_duration;
 
         struct rename_state renames;
-        unsigned spool_count; /* appends that are buffered in memory (in_place.c) */
         /* the hashes that files had before this replica recently changed them in place */
         uint8_t updated_hashes[1024][MIRROR_HASH_SIZE];
         bool hash_on_receive;  /* received data is hashed as it arrives (stage.c) */
@@ -171,6 +170,12 @@ void apply_quarantine_held_files(struct applier *c);
  * already replicated this timeline before the process started. `on` means that the timeline continues the
  * previous one after a restart of the same primary. */
 void apply_switch_timeline(struct applier *c, bool again, bool on);
+/* Reorders the queued changes so that each symbolic link comes after the files at or below its target. `root`
+ * is the path of the mirrored directory. Must be called in a manifest transaction. */
+void symlink_order_after_targets(struct manifest *m, const char *root);
+/* Returns true if the link `w` must wait for an earlier large file at or below its target. The later links of
+ * the batch then wait too, because they may lead through this one. */
+bool symlink_order_must_wait(struct applier *c, const struct queued_change *w);
 /* Starts collecting the small files of a reply from the primary. At most one apply_queued_changes() may run
  * before small_files_end(). */
 void small_files_begin(struct small_files *s, const struct applier *c);
@@ -201,15 +206,14 @@ struct installed_file {
 };
 
 /* --- Internal interface of this directory ---
- *   apply.c         the order of work in a batch, and the resulting position
- *   files.c   the files of a batch, in rounds
- *   stage.c    creating new files in the work area
- *   rename.c    renamed files
- *   in_place.c  files that are changed in place
- *   patch.c     large files in which only some blocks have changed
- *   install.c   moving files into and out of the tree, and the fate of the old files
- *   small_files.c   small new files, created while others are put into the tree
- *   sync.c    syncing to disk */
+ *   apply.c        the order of work in a batch, and the resulting position
+ *   stage.c        creating new files in the work area
+ *   rename.c       renamed files
+ *   in_place.c     files that are changed in place
+ *   patch.c        large files in which only some blocks have changed
+ *   install.c      moving files into and out of the tree, and the fate of the old files
+ *   small_files.c  small new files, created while others are put into the tree
+ *   sync.c         syncing to disk */
 
 /* Returns true if the work is to be aborted. `c` may be NULL. */
 bool apply_is_stop_requested(const struct applier *c);
@@ -266,6 +270,9 @@ bool apply_can_discard_old_file(struct applier *c, const char *path, const struc
 int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to);
 /* Returns true if the data in `c->hash` has the hash that the primary announced (mirror rule M12). */
 bool apply_hash_matches(const struct applier *c, const struct item *is);
+/* Fills `to` from `offset` to `end` with the data of `from` at `source`. `out` is for apply_start_writeback(). */
+int apply_copy_range(const struct applier *c, int from, uint64_t source, int to, uint64_t offset,
+                     uint64_t end, uint64_t *out);
 /* Fills the empty file `to` with a reflink or a copy of `from`. */
 int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size);
 /* Links the open file as `name` in the directory `at`. Returns 0 or a negative errno. */
@@ -283,6 +290,10 @@ void apply_start_writeback(int fd, uint64_t size, uint64_t *out);
  * pass `*ret_placed` to apply_record_in_manifest(). */
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
                         uint64_t published, struct installed_file *ret_placed);
+/* Returns zeros on failure. `name` is as for tree_stat(). */
+struct installed_file apply_stat_file(const struct applier *c, int fd, const char *name);
+/* Returns a manifest row that borrows the name and the item of `w`. */
+struct manifest_row apply_row_from_change(const struct queued_change *w);
 /* Records in the manifest an entry that has just been put into the mirrored directory. */
 void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
                               const struct installed_file *s);
@@ -303,9 +314,7 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
  * under the name `path`. */
 void apply_quarantine_file(struct applier *c, enum work_dir part, const char *file, const char *path);
 
-/* maximum number of files in a round, the portion of a batch of changes that is loaded into memory at once */
-#define ROUND_FILES_MAX 1024
-
 #define WORK_NAME_SIZE 24
 /* Formats `number` as a file name in the work area, and returns `text`. */
 const char *apply_work_file_name(uint64_t number, char text[static WORK_NAME_SIZE]);
+#define WORK_NAME(number) apply_work_file_name(number, (char[WORK_NAME_SIZE]){""})

@@ -21,7 +21,6 @@
 #include <unistd.h>
 
 #define APPEND_BUFFER_BYTES_MAX (1 << 20) /* maximum size of an append that is buffered in memory */
-#define APPEND_BUFFERS_MAX      128       /* maximum number of appends that are buffered at once */
 #define UNDO_RECORD_PREFIX      "append"
 #define FILE_NAME_SIZE          128
 
@@ -31,12 +30,6 @@ static const char *undo_record_name(const struct queued_change *w, uint64_t numb
         text_format(name, FILE_NAME_SIZE, UNDO_RECORD_PREFIX " %llu %llu %lld %llu",
                     (unsigned long long)u->old_size, (unsigned long long)w->item.size, (long long)u->mtime,
                     (unsigned long long)number);
-        return name;
-}
-
-static const char *append_buffer_file_name(uint64_t number, char name[static FILE_NAME_SIZE])
-{
-        text_format(name, FILE_NAME_SIZE, "tail %llu", (unsigned long long)number);
         return name;
 }
 
@@ -52,27 +45,15 @@ static int open_at(int at, const char *name, int flags)
 static int open_file_to_update(const struct applier *c, const struct queued_change *w, uint64_t number,
                                const struct in_place_update *u, int flags)
 {
-        char name[WORK_NAME_SIZE];
-        struct stat st;
-        int at = u->moved ? c->tree->work_fd[WORK_DIR_STAGING] : tree_open_directory(c->tree, w->dir);
+        auto_close int dir = u->moved ? -1 : tree_open_directory(c->tree, w->dir);
+        auto_close int fd = u->moved  ? open_at(c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number), flags)
+                            : dir < 0 ? dir
+                                      : open_at(dir, w->name, flags);
 
-        if (at < 0)
-                return at;
-        int fd = open_at(at, u->moved ? apply_work_file_name(number, name) : w->name, flags);
-        if (!u->moved)
-                close(at);
-        if (fd < 0 || (tree_stat(c->tree, fd, "", &st) == 0 && st.st_ino == u->file.inode &&
-                       item_timespec_ns(&st.st_ctim) == u->file.ctime))
+        if (fd < 0)
                 return fd;
-        close(fd);
-        return -ESTALE;
-}
-
-static void refresh_ctime(const struct applier *c, int fd, struct in_place_update *u)
-{
-        struct stat st;
-
-        u->file.ctime = tree_stat(c->tree, fd, "", &st) == 0 ? item_timespec_ns(&st.st_ctim) : 0;
+        struct installed_file now = apply_stat_file(c, fd, "");
+        return now.inode == u->file.inode && now.ctime == u->file.ctime ? take_fd(&fd) : -ESTALE;
 }
 
 /* --- Planning --- */
@@ -104,17 +85,14 @@ static enum update_plan plan_same_name_update(struct applier *c, const struct qu
                       r->item.size < w->item.size / 4))
                 return UPDATE_NONE;
         auto_close int fd = apply_open_if_unchanged(c, w->dir, r);
-        if (fd < 0)
-                return UPDATE_NONE;
-        bool usable = fstat(fd, &st) == 0 && (uint64_t)st.st_size == r->item.size &&
-                      (!same || can_update_in_place(c, w, fd));
-        bool is_database = sqlitedb_page_size(fd) != 0; /* A commit never only appends. */
-        if (!usable)
+        if (fd < 0 || fstat(fd, &st) == -1 || (uint64_t)st.st_size != r->item.size ||
+            (same && !can_update_in_place(c, w, fd)))
                 return UPDATE_NONE;
         u->old_size = r->item.size;
         u->mtime = r->item.mtime;
         u->file = (struct installed_file){.inode = r->inode, .ctime = item_timespec_ns(&st.st_ctim)};
         memcpy(u->hash, r->item.hash, MIRROR_HASH_SIZE);
+        bool is_database = sqlitedb_page_size(fd) != 0; /* A commit never only appends. */
         return same ? UPDATE_ATTRIBUTES : is_database ? UPDATE_NONE : UPDATE_APPEND;
 }
 
@@ -124,7 +102,6 @@ static bool plan_append_to_renamed_file(struct applier *c, const struct queued_c
                                         struct in_place_update *u)
 {
         uint64_t min_size = w->item.size - w->item.size / 8;
-        char name[WORK_NAME_SIZE];
         struct rename_source old;
         struct stat st;
 
@@ -132,8 +109,7 @@ static bool plan_append_to_renamed_file(struct applier *c, const struct queued_c
             !rename_reuse_shorter_file(c, w, number, u->old_size < min_size ? min_size : u->old_size + 1,
                                        &old))
                 return false;
-        if (tree_stat(c->tree, c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name), &st) ==
-            -1) {
+        if (tree_stat(c->tree, c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number), &st) == -1) {
                 apply_remove_staged_file(c, number);
                 return false;
         }
@@ -150,14 +126,11 @@ enum update_plan in_place_plan_update(struct applier *c, const struct queued_cha
                                       struct in_place_update *ret_update)
 {
         enum update_plan plan = UPDATE_NONE;
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         *ret_update = (struct in_place_update){.spool_fd = -1};
-        if (manifest_get(c->manifest, w->dir, w->name, &r)) {
-                if (r.item.type == ITEM_FILE)
-                        plan = plan_same_name_update(c, w, &r, ret_update);
-                manifest_row_destroy(&r);
-        }
+        if (manifest_get(c->manifest, w->dir, w->name, &r) && r.item.type == ITEM_FILE)
+                plan = plan_same_name_update(c, w, &r, ret_update);
         if (plan == UPDATE_ATTRIBUTES)
                 return plan;
         bool here = apply_has_local_content(c, w->item.hash);
@@ -172,64 +145,29 @@ enum update_plan in_place_plan_update(struct applier *c, const struct queued_cha
 
 /* --- Receiving the appended data --- */
 
-static int create_append_buffer(struct applier *c, const struct queued_change *w, uint64_t number,
-                                struct in_place_update *u)
-{
-        char name[FILE_NAME_SIZE];
-
-        if (w->item.size - u->old_size <= APPEND_BUFFER_BYTES_MAX && c->spool_count < APPEND_BUFFERS_MAX)
-                u->spool_fd = memfd_create("haven-append", MFD_CLOEXEC);
-        if (u->spool_fd == -1)
-                return open_at(c->tree->work_fd[WORK_DIR_STAGING], append_buffer_file_name(number, name),
-                               O_RDWR | O_CREAT | O_EXCL);
-        c->spool_count++;
-        return u->spool_fd;
-}
-
-static void discard_append_buffer(struct applier *c, uint64_t number, struct in_place_update *u)
-{
-        char name[FILE_NAME_SIZE];
-
-        if (u->spool_fd == -1) {
-                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], append_buffer_file_name(number, name), 0);
-                return;
-        }
-        close(u->spool_fd);
-        u->spool_fd = -1;
-        c->spool_count--;
-}
-
 /* Returns true if the old content followed by the appended data has the hash that the primary announced
  * (mirror rule M12). The old content is read only if its hash state is not cached. */
 static bool is_valid_append(struct applier *c, const struct queued_change *w, const struct in_place_update *u,
-                            int fd, int spool)
+                            int fd)
 {
-        uint8_t hash[MIRROR_HASH_SIZE];
-
         if (!hash_restore_state(c->hash, u->hash)) {
                 hash_begin(c->hash);
                 if (apply_hash_range(c, fd, 0, u->old_size) != 0)
                         return false;
         }
-        if (apply_hash_range(c, spool, u->old_size, w->item.size) != 0)
-                return false;
-        hash_end(c->hash, hash);
-        if (memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) != 0)
+        if (apply_hash_range(c, u->spool_fd, u->old_size, w->item.size) != 0 ||
+            !apply_hash_matches(c, &w->item))
                 return false;
         hash_save_state(c->hash, u->hash);
         return true;
 }
 
 /* Writes the appended data to `fd`, preserving holes. */
-static int write_appended_data(const struct applier *c, const struct queued_change *w, uint64_t number,
+static int write_appended_data(const struct applier *c, const struct queued_change *w,
                                const struct in_place_update *u, int fd)
 {
         static _Thread_local uint8_t buffer[1 << 17];
-        char name[FILE_NAME_SIZE];
-        int spool = u->spool_fd != -1 ? u->spool_fd
-                                      : open_at(c->tree->work_fd[WORK_DIR_STAGING],
-                                                append_buffer_file_name(number, name), O_RDONLY);
-        int error = spool < 0 ? spool : 0;
+        int spool = u->spool_fd, error = 0;
         uint64_t size = w->item.size, out = u->old_size, end = 0;
 
         for (uint64_t at = u->old_size; !error && (at = sparse_hole_end(spool, at, size)) < size;) {
@@ -245,8 +183,6 @@ static int write_appended_data(const struct applier *c, const struct queued_chan
         }
         if (!error && lseek(fd, 0, SEEK_END) != (off_t)size && ftruncate(fd, (off_t)size) == -1)
                 error = -errno;
-        if (spool >= 0 && spool != u->spool_fd)
-                close(spool);
         return error;
 }
 
@@ -255,7 +191,8 @@ static int write_appended_data(const struct applier *c, const struct queued_chan
 static bool begin_append(struct applier *c, const struct queued_change *w, uint64_t number,
                          struct in_place_update *u)
 {
-        int work = c->tree->work_fd[WORK_DIR_STAGING], fd = open_file_to_update(c, w, number, u, O_WRONLY);
+        int work = c->tree->work_fd[WORK_DIR_STAGING];
+        auto_close int fd = open_file_to_update(c, w, number, u, O_WRONLY);
         char name[FILE_NAME_SIZE];
 
         if (fd < 0)
@@ -265,8 +202,7 @@ static bool begin_append(struct applier *c, const struct queued_change *w, uint6
                 unlinkat(work, name, 0);
                 begun = false;
         }
-        refresh_ctime(c, fd, u);
-        close(fd);
+        u->file.ctime = apply_stat_file(c, fd, "").ctime;
         return begun;
 }
 
@@ -281,7 +217,7 @@ static int copy_and_append(struct applier *c, const struct queued_change *w, uin
         if (fd < 0)
                 return fd;
         int error = apply_clone_or_copy(c, from, fd, u->old_size);
-        error = error ? error : write_appended_data(c, w, number, u, fd);
+        error = error ? error : write_appended_data(c, w, u, fd);
         error = apply_finish_staged_file(c, fd, w, number, error);
         return error == -ESTALE ? -ENOENT : error;
 }
@@ -289,34 +225,28 @@ static int copy_and_append(struct applier *c, const struct queued_change *w, uin
 int in_place_receive_appended_data(struct applier *c, const struct queued_change *w, uint64_t number,
                                    struct in_place_update *u)
 {
-        int spool = transfer_take_tail(c, w), error = 0;
+        int error = 0;
 
-        if (spool != -1) {
-                u->spool_fd = spool;
-                c->spool_count++;
-        } else {
-                spool = create_append_buffer(c, w, number, u);
-                error = c->source.receive(c->source.user, w, spool);
+        u->spool_fd = transfer_take_tail(c, w);
+        if (u->spool_fd == -1) {
+                if (w->item.size - u->old_size <= APPEND_BUFFER_BYTES_MAX)
+                        u->spool_fd = memfd_create("haven-append", MFD_CLOEXEC);
+                if (u->spool_fd == -1)
+                        u->spool_fd = tree_create_scratch_file(c->tree);
+                error = c->source.receive(c->source.user, w, u->spool_fd);
         }
-
-        if (spool < 0 && error != -ENOTCONN)
-                error = spool;
-        int fd = error ? -1 : open_file_to_update(c, w, number, u, O_RDONLY);
-        if (!error && (fd < 0 || !is_valid_append(c, w, u, fd, spool)))
+        auto_close int fd = error ? -1 : open_file_to_update(c, w, number, u, O_RDONLY);
+        if (!error && (fd < 0 || !is_valid_append(c, w, u, fd)))
                 error = -ENOENT;
-        if (spool >= 0 && spool != u->spool_fd)
-                close(spool);
         bool in_place = !error && (u->moved || (!w->replaced && can_update_in_place(c, w, fd))) &&
                         begin_append(c, w, number, u);
         if (!error && !in_place)
                 error = copy_and_append(c, w, number, u, fd);
-        if (fd >= 0)
-                close(fd);
         if (in_place && !u->moved)
                 return UPDATE_IN_PLACE;
         if (in_place)
                 error = in_place_finish_update(c, w, number, u, in_place_apply_update(c, w, number, u));
-        discard_append_buffer(c, number, u);
+        cleanup_close(&u->spool_fd);
         if (error)
                 apply_remove_staged_file(c, number);
         return error;
@@ -324,9 +254,8 @@ int in_place_receive_appended_data(struct applier *c, const struct queued_change
 
 /* --- Changing the file --- */
 
-/* The owner and the mode cannot be
- * changed in one step. Before the owner changes, the mode is therefore reduced to the permissions that both
- * the old and the new mode grant, so that nobody gains access in between. */
+/* The owner and the mode cannot be changed in one step. Before the owner changes, the mode is therefore reduced
+ * to the permissions that both the old and the new mode grant, so that nobody gains access in between. */
 int in_place_set_attributes(int fd, const struct item *is)
 {
         struct stat st;
@@ -348,11 +277,11 @@ int in_place_apply_update(struct applier *c, const struct queued_change *w, uint
                 u->file.ctime = 0;
         if (fd < 0)
                 return fd;
-        int error = appends ? write_appended_data(c, w, number, u, fd) : 0;
+        int error = appends ? write_appended_data(c, w, u, fd) : 0;
         if (!error && appends)
                 (void)sync_file_range(fd, (off_t)u->old_size, 0, SYNC_FILE_RANGE_WRITE);
         error = error ? error : in_place_set_attributes(fd, &w->item);
-        refresh_ctime(c, fd, u);
+        u->file.ctime = apply_stat_file(c, fd, "").ctime;
         return error;
 }
 
@@ -381,13 +310,13 @@ static int end_append(struct applier *c, const struct queued_change *w, uint64_t
                       struct in_place_update *u, int error)
 {
         char name[FILE_NAME_SIZE];
-        int work = c->tree->work_fd[WORK_DIR_STAGING],
-            fd = open_at(work, undo_record_name(w, number, u, name), O_WRONLY);
+        int work = c->tree->work_fd[WORK_DIR_STAGING];
+        auto_close int fd = open_at(work, undo_record_name(w, number, u, name), O_WRONLY);
         /* A ctime of 0 means that another process has changed the file, and this update has not touched
          * it. */
         bool ours = u->file.ctime != 0;
 
-        discard_append_buffer(c, number, u);
+        cleanup_close(&u->spool_fd);
         if (fd < 0 && !ours)
                 unlinkat(work, name, 0);
         if (fd < 0)
@@ -398,8 +327,7 @@ static int end_append(struct applier *c, const struct queued_change *w, uint64_t
         else
                 u->file.ctime = 0;
         if (u->file.ctime != 0)
-                refresh_ctime(c, fd, u);
-        close(fd);
+                u->file.ctime = apply_stat_file(c, fd, "").ctime;
         if (!error)
                 in_place_record_update(c, u->hash);
         return error;

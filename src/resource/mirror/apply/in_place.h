@@ -13,9 +13,7 @@ struct in_place_update {
         uint8_t hash[MIRROR_HASH_SIZE]; /* hash of the local content */
         /* the file was renamed on the primary, and is updated through a hard link in the staging directory */
         bool moved;
-        /* A memfd that holds the appended data, at the same offset as in the file. -1 if there is no such
-         * data, or if it is stored in a file in the work area. */
-        int spool_fd;
+        int spool_fd; /* holds the appended data, at the same offset as in the file; negative if there is none */
         int64_t mtime;              /* the file's mtime before the update */
         struct installed_file file; /* the file's inode and ctime after the last step of this update */
 };

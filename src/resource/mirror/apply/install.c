@@ -120,7 +120,7 @@ bool apply_can_discard_old_file(struct applier *c, const char *path, const struc
 
 bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, const char *path)
 {
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
                 return false;
@@ -131,7 +131,6 @@ bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, c
                 r.content_version = r.name_version = 0;
                 manifest_update_stamp(c->manifest, w->dir, &r);
         }
-        manifest_row_destroy(&r);
         return file;
 }
 
@@ -248,22 +247,27 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
 
 /* --- Moving entries into and out of the tree --- */
 
+struct manifest_row apply_row_from_change(const struct queued_change *w)
+{
+        return (struct manifest_row){.name = (char *)w->name,
+                                     .item = w->item,
+                                     .stamp = w->stamp,
+                                     .content_version = w->content_version,
+                                     .name_version = w->name_version};
+}
+
 void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
                               const struct installed_file *s)
 {
-        struct manifest_row r = {.name = (char *)w->name,
-                                 .item = w->item,
-                                 .inode = s->inode,
-                                 .ctime = s->ctime,
-                                 .stamp = w->stamp,
-                                 .content_version = w->content_version,
-                                 .name_version = w->name_version};
+        struct manifest_row r = apply_row_from_change(w);
 
+        r.inode = s->inode;
+        r.ctime = s->ctime;
         manifest_put(c->manifest, w->dir, &r);
         deletions_record_received_file(c, w, s->inode);
 }
 
-static struct installed_file stat_installed_file(const struct applier *c, int fd, const char *name)
+struct installed_file apply_stat_file(const struct applier *c, int fd, const char *name)
 {
         struct stat st;
 
@@ -315,14 +319,11 @@ int apply_link_open_file(int fd, int at, const char *name)
 /* Gives the new file a name that must not exist yet. Returns 0 or a negative errno. */
 static int link_staged_file(const struct applier *c, uint64_t number, int file, int at, const char *name)
 {
-        char own[32];
+        int staging = c->tree->work_fd[WORK_DIR_STAGING];
 
-        if (file == -1)
-                return renameat2(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, own), at,
-                                 name, RENAME_NOREPLACE) == -1
-                               ? -errno
-                               : 0;
-        return apply_link_open_file(file, at, name);
+        if (file != -1)
+                return apply_link_open_file(file, at, name);
+        return renameat2(staging, WORK_NAME(number), at, name, RENAME_NOREPLACE) == -1 ? -errno : 0;
 }
 
 /* Works like dispose_old_entry() for an entry that is still `name` in the directory `fd` and cannot be
@@ -386,7 +387,7 @@ static int exchange_cross_device(struct cross_device_install *s, uint64_t number
         struct applier *c = s->applier;
         char path[ITEM_PATH_SIZE];
         struct stat before;
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
         if (!item_path_join(w->dir, w->name, path))
                 return -ENAMETOOLONG;
@@ -402,8 +403,6 @@ static int exchange_cross_device(struct cross_device_install *s, uint64_t number
         c->needs_rescan |=
                 dispose_old_entry_cross_device(c, s->fd, s->name, number, path, known ? &old : NULL, &before,
                                                &w->item, published) < 0;
-        if (known)
-                manifest_row_destroy(&old);
         return error;
 }
 
@@ -433,7 +432,7 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
         /* Record the file in the manifest at once, so that its other hard links, which may be installed next,
          * can find it. */
         if (!error && w->item.hard_link_id) {
-                struct installed_file placed = stat_installed_file(c, fd, w->name);
+                struct installed_file placed = apply_stat_file(c, fd, w->name);
                 apply_record_in_manifest(c, w, &placed);
         }
         return error;
@@ -476,16 +475,11 @@ static int swap_new_and_old_entry(struct applier *c, int fd, const struct queued
 static int check_unscanned_sqlite_log(struct applier *c, int fd, const struct queued_change *w, size_t suffix,
                                       const char *name)
 {
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
-        if (!sqlitedb_has_log(fd, w->name, suffix))
+        if (!sqlitedb_has_log(fd, w->name, suffix) ||
+            (manifest_get(c->manifest, w->dir, name, &r) && r.item.type != ITEM_DELETED))
                 return 0;
-        if (manifest_get(c->manifest, w->dir, name, &r)) {
-                bool recorded = r.item.type != ITEM_DELETED;
-                manifest_row_destroy(&r);
-                if (recorded)
-                        return 0;
-        }
         c->needs_rescan = true;
         return -EBUSY;
 }
@@ -516,7 +510,7 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
 {
         auto_close int fd = tree_open_directory(c->tree, w->dir);
         char name[WORK_NAME_SIZE], path[ITEM_PATH_SIZE];
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
         if (fd < 0)
                 return fd;
@@ -529,14 +523,12 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
                 error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : NULL, published);
-                if (known)
-                        manifest_row_destroy(&old);
         }
         if (error == -EXDEV)
                 error = install_cross_device(c, fd, w, number, file, published);
         write_protect_end_removal(unmounted);
         if (!error)
-                *ret_placed = stat_installed_file(c, fd, w->name);
+                *ret_placed = apply_stat_file(c, fd, w->name);
         else
                 unlinkat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
                          w->item.type == ITEM_DIRECTORY ? AT_REMOVEDIR : 0);
@@ -643,7 +635,7 @@ static int remove_skipped_path(struct applier *c, int fd, const struct queued_ch
 int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t published)
 {
         char path[ITEM_PATH_SIZE];
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
         int error;
 
         if (!item_path_join(w->dir, w->name, path) || !manifest_get(c->manifest, w->dir, w->name, &old))
@@ -667,7 +659,6 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
         write_protect_end_removal(unmounted);
         if (!error && old.item.type == ITEM_DIRECTORY)
                 deletions_trash_directory(c, path, &old.item);
-        manifest_row_destroy(&old);
         if (error == -ENOENT || error == -ENOTDIR)
                 error = 0;
         if (!error)

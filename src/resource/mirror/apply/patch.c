@@ -95,20 +95,17 @@ int patch_add(struct patch *p, uint64_t offset, const uint8_t *bytes, uint64_t s
 /* Checks that the patched file would have the hash that the primary announced (mirror rule M12). */
 static int verify_patch(struct applier *c, const struct patch *p, const struct item *new)
 {
-        struct scan reader = {.hash = c->hash, .stop = c->stop};
-        uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t at = p->hashed_bytes;
         struct patch_record r;
         int error = 0;
 
         for (uint64_t i = 0; read_record(p->fd, i, &r, &error); i++) {
-                error = content_hash_range(&reader, p->base_fd, at, r.offset);
+                error = apply_hash_range(c, p->base_fd, at, r.offset);
                 hash_add(c->hash, r.bytes[NEW], r.size);
                 at = r.offset + r.size;
         }
-        error = error ? error : content_hash_range(&reader, p->base_fd, at, new->size);
-        hash_end(c->hash, hash);
-        if (error || memcmp(hash, new->hash, MIRROR_HASH_SIZE) != 0)
+        error = error ? error : apply_hash_range(c, p->base_fd, at, new->size);
+        if (error || !apply_hash_matches(c, new))
                 return error ? error : -ESTALE;
         hash_save_state(c->hash, p->base->hash);
         return 0;
@@ -142,16 +139,12 @@ int patch_stage(struct applier *c, const struct queued_change *w, uint64_t numbe
 {
         /* In another file of another size, the content has probably shifted. */
         uint64_t size = w->item.size, margin = w->replaced ? 0 : patch_size_max(size);
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
-        if (!manifest_get(c->manifest, w->dir, w->name, &old))
+        if (!manifest_get(c->manifest, w->dir, w->name, &old) || old.item.type != ITEM_FILE ||
+            old.item.size < size - margin || old.item.size > size + margin)
                 return -ENOENT;
-        int error =
-                old.item.type == ITEM_FILE && old.item.size >= size - margin && old.item.size <= size + margin
-                        ? create_patch(c, w, number, &old)
-                        : -ENOENT;
-        manifest_row_destroy(&old);
-        return error;
+        return create_patch(c, w, number, &old);
 }
 
 /* --- Applying a patch --- */
@@ -210,7 +203,6 @@ static int overwrite_file(struct applier *c, const struct queued_change *w, cons
 {
         auto_close int fd = open_for_overwrite(c, w, old);
         int work = c->tree->work_fd[WORK_DIR_STAGING];
-        struct stat st;
 
         if (fd < 0)
                 return 0;
@@ -224,9 +216,7 @@ static int overwrite_file(struct applier *c, const struct queued_change *w, cons
         }
         int error = write_side(patch, fd, NEW, w->item.size);
         error = error ? error : in_place_set_attributes(fd, &w->item);
-        if (!error && tree_stat(c->tree, fd, "", &st) == 0)
-                *ret_file =
-                        (struct installed_file){.inode = st.st_ino, .ctime = item_timespec_ns(&st.st_ctim)};
+        *ret_file = apply_stat_file(c, fd, "");
         if (!error && (fcntl(fd, F_SETLEASE, F_UNLCK) == -1 || fsync(fd) == -1))
                 error = -errno;
         if (!error || undo_patch(patch, fd, old->item.size, old->item.mtime) == 0)
@@ -267,7 +257,7 @@ int patch_apply(struct applier *c, const struct queued_change *w, uint64_t numbe
         int work = c->tree->work_fd[WORK_DIR_STAGING];
         char name[WORK_NAME_SIZE];
         auto_close int patch = openat(work, apply_work_file_name(number, name), O_RDONLY | O_CLOEXEC);
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
         if (patch == -1 || !manifest_get(c->manifest, w->dir, w->name, &old))
                 return -ESTALE;
@@ -276,10 +266,7 @@ int patch_apply(struct applier *c, const struct queued_change *w, uint64_t numbe
         pthread_mutex_unlock(&overwrite_lock);
         if (result == UPDATE_IN_PLACE)
                 in_place_record_update(c, old.item.hash);
-        if (result == 0)
-                result = stage_patched_copy(c, w, &old, patch, number);
-        manifest_row_destroy(&old);
-        return result;
+        return result ? result : stage_patched_copy(c, w, &old, patch, number);
 }
 
 void patch_prepare_exit(void)

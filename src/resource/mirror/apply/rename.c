@@ -37,8 +37,9 @@ static FILE *open_journal(const struct applier *c, int flags, const char *mode)
         return f;
 }
 
+/* Records the link that is staged as `number`, or else removes it. */
 static bool append_journal_record(struct applier *c, char type, const struct queued_change *w,
-                                  const char *old)
+                                  uint64_t number, const char *old)
 {
         struct rename_state *m = &c->renames;
         char path[ITEM_PATH_SIZE];
@@ -46,8 +47,11 @@ static bool append_journal_record(struct applier *c, char type, const struct que
         if (!m->journal)
                 m->journal = open_journal(c, O_WRONLY | O_CREAT | O_APPEND, "a");
         m->unsynced = m->journal != NULL;
-        return m->journal && item_path_join(w->dir, w->name, path) &&
-               fprintf(m->journal, "%c%s%c%s%c", type, path, '\0', old, '\0') > 0;
+        if (m->journal && item_path_join(w->dir, w->name, path) &&
+            fprintf(m->journal, "%c%s%c%s%c", type, path, '\0', old, '\0') > 0)
+                return true;
+        apply_remove_staged_file(c, number);
+        return false;
 }
 
 int rename_sync_journal(struct applier *c)
@@ -64,8 +68,7 @@ void rename_end_batch(struct applier *c)
 {
         struct rename_state *m = &c->renames;
 
-        if (m->journal)
-                (void)fclose(m->journal);
+        cleanup_fclose(&m->journal);
         m->journal = NULL;
         m->unsynced = m->reusable_listed = false;
 }
@@ -76,15 +79,13 @@ void rename_end_batch(struct applier *c)
  * and no writer. */
 static bool link_into_work_area(const struct applier *c, int fd, uint64_t size, uint64_t number)
 {
-        char name[WORK_NAME_SIZE];
         struct stat st;
 
         if (fd < 0)
                 return false;
         bool linked = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 &&
                       (uint64_t)st.st_size == size && !content_has_writer(fd) &&
-                      apply_link_open_file(fd, c->tree->work_fd[WORK_DIR_STAGING],
-                                           apply_work_file_name(number, name)) == 0;
+                      apply_link_open_file(fd, c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number)) == 0;
         close(fd);
         return linked;
 }
@@ -92,16 +93,10 @@ static bool link_into_work_area(const struct applier *c, int fd, uint64_t size, 
 static bool reuse_held_file(struct applier *c, const struct queued_change *w, uint64_t number, uint64_t held,
                             uint64_t size)
 {
-        char name[WORK_NAME_SIZE];
-        int fd = openat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(held, name),
-                        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        int fd = tree_open_entry(c->tree->work_fd[WORK_DIR_HELD], WORK_NAME(held));
 
-        if (!link_into_work_area(c, fd, size, number))
-                return false;
-        if (append_journal_record(c, RECORD_OLD_NAME_GONE, w, ""))
-                return true;
-        apply_remove_staged_file(c, number);
-        return false;
+        return link_into_work_area(c, fd, size, number) &&
+               append_journal_record(c, RECORD_OLD_NAME_GONE, w, number, "");
 }
 
 /* Links the new name to a file that keeps its old name as well, because the two are hard links on the
@@ -131,27 +126,22 @@ static bool add_temporary_link(struct applier *c, const struct queued_change *w,
             !link_into_work_area(c, apply_open_if_unchanged(c, k->dir, r), r->item.size, number))
                 return false;
         manifest_update_inode(c->manifest, k->dir, k->name, r->inode, CTIME_LINKS_CHANGED);
-        if (append_journal_record(c, k->deleted ? RECORD_OLD_NAME_DELETED : RECORD_OLD_NAME_REPLACED, w,
-                                  path))
-                return true;
-        apply_remove_staged_file(c, number);
-        return false;
+        return append_journal_record(c, k->deleted ? RECORD_OLD_NAME_DELETED : RECORD_OLD_NAME_REPLACED, w,
+                                     number, path);
 }
 
 static bool reuse_rename_source(struct applier *c, const struct queued_change *w, uint64_t number,
                                 const struct rename_source *k)
 {
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         manifest_remove_rename_source(c->manifest, k->dir, k->name);
         if ((strcmp(k->dir, w->dir) == 0 && strcmp(k->name, w->name) == 0) ||
             !manifest_get(c->manifest, k->dir, k->name, &r))
                 return false;
-        bool taken = r.item.type == ITEM_FILE && memcmp(r.item.hash, k->hash, MIRROR_HASH_SIZE) == 0 &&
-                     (k->hard_link_id ? add_permanent_link(c, w, number, k->dir, &r)
-                                      : add_temporary_link(c, w, number, k, &r));
-        manifest_row_destroy(&r);
-        return taken;
+        return r.item.type == ITEM_FILE && memcmp(r.item.hash, k->hash, MIRROR_HASH_SIZE) == 0 &&
+               (k->hard_link_id ? add_permanent_link(c, w, number, k->dir, &r)
+                                : add_temporary_link(c, w, number, k, &r));
 }
 
 static void build_rename_source_list_once(struct applier *c)
@@ -165,12 +155,10 @@ static void build_rename_source_list_once(struct applier *c)
  * it shows the new attributes too. */
 static bool set_staged_attributes(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        char name[WORK_NAME_SIZE];
         struct stat st;
-        auto_close int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
-                                   O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+        auto_close int fd = tree_open_entry(c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number));
         bool given =
-                fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_attributes(fd, &w->item) == 0;
+                fd >= 0 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_attributes(fd, &w->item) == 0;
 
         if (given)
                 manifest_update_hard_links(c->manifest, st.st_ino, &w->item, CTIME_LINKS_CHANGED);
@@ -210,7 +198,6 @@ bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w,
                                uint64_t min_size, struct rename_source *ret_file)
 {
         struct recently_replaced_file *best = NULL;
-        char name[WORK_NAME_SIZE];
 
         build_rename_source_list_once(c);
         bool listed = manifest_find_shorter_rename_source(c->manifest, min_size, w->item.size, ret_file);
@@ -219,7 +206,7 @@ bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w,
         for (struct recently_replaced_file *f = c->renames.held;
              f < c->renames.held + ARRAY_SIZE(c->renames.held); f++)
                 if (f->size >= min_size && f->size < w->item.size &&
-                    faccessat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(f->number, name), F_OK,
+                    faccessat(c->tree->work_fd[WORK_DIR_HELD], WORK_NAME(f->number), F_OK,
                               AT_SYMLINK_NOFOLLOW) == 0) {
                         best = f;
                         min_size = f->size + 1;
@@ -286,7 +273,7 @@ static void refresh_row_ctime(struct applier *c, const char *path)
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(path, dir);
         struct stat st;
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (stat_path(c, path, &st) == -1 || !manifest_get(c->manifest, dir, name, &r))
                 return;
@@ -294,7 +281,6 @@ static void refresh_row_ctime(struct applier *c, const char *path)
         r.ctime = CTIME_LINKS_CHANGED;
         if (known && apply_file_matches_manifest(&r, &st))
                 manifest_update_inode(c->manifest, dir, name, r.inode, item_timespec_ns(&st.st_ctim));
-        manifest_row_destroy(&r);
 }
 
 /* Replaces the file at `name` with a copy of itself, which breaks the hard link. */
@@ -303,15 +289,13 @@ static int break_hard_link(struct applier *c, int at, const char *name, const st
 {
         auto_item struct item is = {0};
         uint64_t number = c->next_work_number++;
-        char file[WORK_NAME_SIZE];
         struct stat made;
         auto_close int from = entry_open(at, name, &is);
         auto_close int fd = from < 0 ? from : apply_create_staged_file(c, number);
         int error = fd < 0 ? fd : apply_clone_or_copy(c, from, fd, (uint64_t)st->st_size);
         error = error ? error : apply_file_attributes(fd, &is);
         if (!error && (fsync(fd) == -1 || tree_stat(c->tree, fd, "", &made) == -1 ||
-                       renameat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, file), at,
-                                name) == -1))
+                       renameat(c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number), at, name) == -1))
                 error = -errno;
         else if (!error)
                 *ret_inode = made.st_ino;
@@ -326,7 +310,7 @@ static int detach_old_name(struct applier *c, const char *old, const struct stat
 {
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(old, dir);
-        int at = tree_open_directory(c->tree, dir);
+        auto_close int at = tree_open_directory(c->tree, dir);
         uint64_t inode = 0;
 
         if (at < 0)
@@ -334,7 +318,6 @@ static int detach_old_name(struct applier *c, const char *old, const struct stat
         int error = !deleted                      ? break_hard_link(c, at, name, st, &inode)
                     : unlinkat(at, name, 0) == -1 ? -errno
                                                   : 0;
-        close(at);
         if (!abandoned)
                 path_set_add_dir(&c->modified_dirs, dir);
         if (!error && deleted)
@@ -366,7 +349,7 @@ void rename_finish_pending(struct applier *c, bool abandoned)
         bool settled = true;
 
         rename_end_batch(c);
-        FILE *f = open_journal(c, O_RDONLY, "r");
+        auto_fclose FILE *f = open_journal(c, O_RDONLY, "r");
         if (!f)
                 return;
         unlink_reused_held_files(c);
@@ -377,7 +360,6 @@ void rename_finish_pending(struct applier *c, bool abandoned)
                                                  abandoned && new[0] == RECORD_OLD_NAME_DELETED);
         free(new);
         free(old);
-        (void)fclose(f);
         /* Remove the journal, so that a later batch does not act on a stale record and delete a name. */
         if (settled || abandoned)
                 unlinkat(c->tree->work_fd[WORK_DIR_STAGING], JOURNAL_NAME, 0);

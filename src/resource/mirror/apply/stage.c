@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "resource/mirror/fs/entry.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,9 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <unistd.h>
-
-#define HOLE_HASH_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
 
 const char *apply_work_file_name(uint64_t number, char text[static WORK_NAME_SIZE])
 {
@@ -25,8 +25,7 @@ const char *apply_work_file_name(uint64_t number, char text[static WORK_NAME_SIZ
 
 int apply_create_staged_file(const struct applier *c, uint64_t number)
 {
-        char name[WORK_NAME_SIZE];
-        int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
+        int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number),
                         O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
 
         return fd == -1 ? -errno : fd;
@@ -34,9 +33,7 @@ int apply_create_staged_file(const struct applier *c, uint64_t number)
 
 void apply_remove_staged_file(const struct applier *c, uint64_t number)
 {
-        char name[WORK_NAME_SIZE];
-
-        unlinkat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name), 0);
+        unlinkat(c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number), 0);
 }
 
 /* --- Creating files from local content --- */
@@ -56,23 +53,9 @@ bool apply_file_matches_manifest(const struct manifest_row *r, const struct stat
 
 int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to)
 {
-        static _Thread_local uint8_t buffer[1 << 17];
-        uint64_t at = from;
+        int error = content_hash_range(&(struct scan){.hash = c->hash, .stop = c->stop}, fd, from, to);
 
-        for (ssize_t n; at < to && !apply_is_stop_requested(c); at += (uint64_t)n) {
-                n = pread(fd, buffer, sizeof(buffer), (off_t)at);
-                if (n <= 0)
-                        return n == 0 ? -ESTALE : -errno;
-                hash_add(c->hash, buffer, (size_t)n);
-                uint64_t next = at + (uint64_t)n;
-                if (next < to && sparse_is_all_zero(buffer, (size_t)n)) {
-                        uint64_t hole = sparse_hole_end(fd, next, to) - next;
-                        hole = hole < HOLE_HASH_STEP_BYTES ? hole : HOLE_HASH_STEP_BYTES;
-                        hash_add_zeros(c->hash, hole);
-                        at += hole;
-                }
-        }
-        return at == to ? 0 : -ESTALE;
+        return error == -ECANCELED ? -ESTALE : error;
 }
 
 bool apply_hash_matches(const struct applier *c, const struct item *is)
@@ -91,45 +74,46 @@ void apply_start_writeback(int fd, uint64_t size, uint64_t *out)
         *out = size;
 }
 
-int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size)
+int apply_copy_range(const struct applier *c, int from, uint64_t source, int to, uint64_t offset,
+                     uint64_t end, uint64_t *out)
 {
-        uint64_t out = 0;
-
-        if (ioctl(to, FICLONE, from) == 0)
-                return 0;
-        if (ftruncate(to, (off_t)size) == -1)
-                return -errno;
-        for (uint64_t done = sparse_hole_end(from, 0, size); done < size && !apply_is_stop_requested(c);
-             done = sparse_hole_end(from, done, size)) {
-                loff_t in = (loff_t)done, at = in;
-                uint64_t left = sparse_data_end(from, done, size) - done;
+        for (loff_t in = (loff_t)source, at = (loff_t)offset; (uint64_t)at < end;) {
                 ssize_t n = copy_file_range(from, &in, to, &at,
-                                            left < APPLY_WRITEBACK_BYTES ? left : APPLY_WRITEBACK_BYTES, 0);
+                                            (size_t)MIN(end - (uint64_t)at, APPLY_WRITEBACK_BYTES), 0);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
-                done += (uint64_t)n;
-                apply_start_writeback(to, done, &out);
+                if (apply_is_stop_requested(c))
+                        return -ECANCELED;
+                apply_start_writeback(to, (uint64_t)at, out);
         }
-        return apply_is_stop_requested(c) ? -ECANCELED : 0;
+        return 0;
+}
+
+int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size)
+{
+        if (ioctl(to, FICLONE, from) == 0)
+                return 0;
+        int error = ftruncate(to, (off_t)size) == -1 ? -errno : 0;
+        for (uint64_t at = 0, end, out = 0; !error && (at = sparse_hole_end(from, at, size)) < size;
+             at = end) {
+                end = sparse_data_end(from, at, size);
+                error = end > at ? apply_copy_range(c, from, at, to, at, end, &out) : -ESTALE;
+        }
+        return error;
 }
 
 /* Works like apply_finish_staged_file() when `c->hash` already covers the first `hashed` bytes. */
 static int finish_partly_hashed_file(struct applier *c, int fd, const struct queued_change *w,
                                      uint64_t number, uint64_t hashed, int error)
 {
-        uint8_t hash[MIRROR_HASH_SIZE];
-
-        if (!error)
-                error = apply_hash_range(c, fd, hashed, w->item.size);
-        hash_end(c->hash, hash);
-        if (!error && memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) != 0)
-                /* Accept the file only if it has the hash that the primary announced (mirror rule M12). */
+        error = error ? error : apply_hash_range(c, fd, hashed, w->item.size);
+        if (!error && !apply_hash_matches(c, &w->item))
                 error = -ESTALE;
         if (!error && w->item.size >= APPLY_LARGE_FILE_BYTES)
                 hash_save_state(c->hash, NULL);
         if (!error)
                 error = apply_file_attributes(fd, &w->item);
-        close(fd);
+        cleanup_close(&fd);
         if (error)
                 apply_remove_staged_file(c, number);
         return error;
@@ -138,6 +122,9 @@ static int finish_partly_hashed_file(struct applier *c, int fd, const struct que
 int apply_finish_staged_file(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
                              int error)
 {
+        if (!error &&
+            lseek(fd, 0, SEEK_END) != (off_t)w->item.size) /* A reflink has the size of its source. */
+                error = -ESTALE;
         hash_begin(c->hash);
         return finish_partly_hashed_file(c, fd, w, number, 0, error);
 }
@@ -149,8 +136,6 @@ static int stage_copy_of_file(struct applier *c, int from, const struct queued_c
             error = fd < 0 ? fd : apply_clone_or_copy(c, from, fd, w->item.size);
 
         close(from);
-        if (fd < 0)
-                return error;
         return apply_finish_staged_file(c, fd, w, number, error);
 }
 
@@ -177,14 +162,13 @@ int apply_open_if_unchanged(const struct applier *c, const char *dir, const stru
 static bool try_link_to_local_file(void *user, const char *dir, const struct manifest_row *r)
 {
         struct local_content_search *s = user;
-        char name[WORK_NAME_SIZE];
 
         if (!item_equal(&r->item, &s->change->item) ||
             (strcmp(dir, s->change->dir) == 0 && strcmp(r->name, s->change->name) == 0))
                 return true;
         auto_close int known = apply_open_if_unchanged(s->applier, dir, r);
         if (known >= 0 && apply_link_open_file(known, s->applier->tree->work_fd[WORK_DIR_STAGING],
-                                               apply_work_file_name(s->work_number, name)) == 0)
+                                               WORK_NAME(s->work_number)) == 0)
                 s->error = 0;
         return s->error != 0;
 }
@@ -226,7 +210,6 @@ static bool try_copy_from_local_file(void *user, const char *dir, const struct m
 static int stage_file(struct applier *c, const struct queued_change *w, uint64_t number)
 {
         struct local_content_search s = {.applier = c, .change = w, .work_number = number, .error = -ENOENT};
-        char name[WORK_NAME_SIZE];
         struct held_file h;
 
         if (w->item.size == 0) {
@@ -236,20 +219,16 @@ static int stage_file(struct applier *c, const struct queued_change *w, uint64_t
         manifest_visit(manifest_find_by_hash(c->manifest, w->item.hash), try_copy_from_local_file, &s);
         if ((s.error == -ENOENT || s.error == -ESTALE) &&
             manifest_find_held_by_hash(c->manifest, w->item.hash, &h)) {
-                int fd = openat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(h.work_number, name),
-                                O_RDONLY | O_CLOEXEC);
-                s.error = fd == -1 ? -ENOENT : stage_copy_of_file(c, fd, w, number);
+                int fd = tree_open_entry(c->tree->work_fd[WORK_DIR_HELD], WORK_NAME(h.work_number));
+                s.error = fd < 0 ? -ENOENT : stage_copy_of_file(c, fd, w, number);
         }
         return s.error == -ESTALE ? -ENOENT : s.error;
 }
 
 int apply_stage_from_local(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        char name[WORK_NAME_SIZE];
-
         if (w->item.type == ITEM_DIRECTORY || w->item.type == ITEM_SYMLINK)
-                return entry_create(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
-                                    &w->item, -1);
+                return entry_create(c->tree->work_fd[WORK_DIR_STAGING], WORK_NAME(number), &w->item, -1);
         return w->item.type == ITEM_FILE ? stage_file(c, w, number) : -EINVAL;
 }
 
@@ -273,38 +252,19 @@ int apply_stage_from_reply(struct applier *c, const struct queued_change *w, uin
         /* Even if the file could not be created, the reply must be read from the connection. */
         error = c->source.receive(c->source.user, w, fd);
         c->hash_on_receive = false;
-        if (fd < 0)
-                return error == -ENOTCONN ? error : fd;
         return finish_partly_hashed_file(c, fd, w, number, c->hashed_bytes, error);
 }
 
-/* Opens the file that is currently at the path of `w`, as the base of a delta transfer. Returns -ENOENT if
- * there is no usable file. A file with less than a quarter of the new size is not worth the additional
- * requests. */
-static int open_delta_base(struct applier *c, const struct queued_change *w, uint64_t *ret_size)
-{
-        struct manifest_row r;
-
-        if (!manifest_get(c->manifest, w->dir, w->name, &r))
-                return -ENOENT;
-        int fd = r.item.type == ITEM_FILE && r.item.size >= w->item.size / 4
-                         ? apply_open_if_unchanged(c, w->dir, &r)
-                         : -ENOENT;
-        *ret_size = r.item.size;
-        manifest_row_destroy(&r);
-        return fd < 0 ? -ENOENT : fd;
-}
-
+/* A file with less than a quarter of the new size is not worth the additional requests. */
 int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        uint64_t size;
-        int from = open_delta_base(c, w, &size);
+        auto_row struct manifest_row r = {0};
 
-        if (from < 0)
-                return from;
-        int error = apply_stage_from_base(c, w, number, from, size);
-        close(from);
-        return error;
+        if (!manifest_get(c->manifest, w->dir, w->name, &r) || r.item.type != ITEM_FILE ||
+            r.item.size < w->item.size / 4)
+                return -ENOENT;
+        auto_close int from = apply_open_if_unchanged(c, w->dir, &r);
+        return from < 0 ? -ENOENT : apply_stage_from_base(c, w, number, from, r.item.size);
 }
 
 int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint64_t number, int from,
@@ -316,5 +276,5 @@ int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint
 
         if (!error)
                 error = c->source.fetch_delta(c->source.user, w, from, size, fd, cloned);
-        return fd < 0 ? fd : apply_finish_staged_file(c, fd, w, number, error);
+        return apply_finish_staged_file(c, fd, w, number, error);
 }

@@ -1,6 +1,6 @@
 /* Reorders the symbolic links in a replica's batch, so that each link follows its target (mirror rule
  * M15). */
-#include "resource/mirror/apply/symlink_order.h"
+#include "resource/mirror/apply/apply.h"
 
 #include "base/text.h"
 

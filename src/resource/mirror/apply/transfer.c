@@ -148,12 +148,9 @@ static int fetch_slice(struct applier *c, struct transfer *t, const struct queue
 /* A file counts as new while this replica has less than a quarter of its size. */
 static bool is_new(struct applier *c, const struct queued_change *w)
 {
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
-        if (!manifest_get(c->manifest, w->dir, w->name, &r))
-                return true;
-        manifest_row_destroy(&r);
-        return r.item.size < w->item.size / 4;
+        return !manifest_get(c->manifest, w->dir, w->name, &r) || r.item.size < w->item.size / 4;
 }
 
 int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64_t offset)
@@ -201,13 +198,11 @@ int transfer_take_tail(struct applier *c, const struct queued_change *w)
 static int stage_data(struct applier *c, const struct transfer *t, const struct queued_change *w,
                       uint64_t number)
 {
-        char name[WORK_NAME_SIZE];
-
         if (memcmp(t->hash, w->item.hash, MIRROR_HASH_SIZE) == 0) {
                 int error = apply_file_attributes(t->fd, &w->item);
                 return error ? error
                              : apply_link_open_file(t->fd, c->tree->work_fd[WORK_DIR_STAGING],
-                                                    apply_work_file_name(number, name));
+                                                    WORK_NAME(number));
         }
         if (memcmp(t->first_hash, w->item.hash, MIRROR_HASH_SIZE) == 0)
                 return -ESTALE;

@@ -266,6 +266,16 @@ int tree_open_entry(int at, const char *name)
         return fd == -1 ? -errno : fd;
 }
 
+int tree_create_scratch_file(const struct mirror_tree *t)
+{
+        int at = t->work_fd[WORK_DIR_STAGING], fd = openat(at, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+
+        if (fd == -1 && errno == EOPNOTSUPP &&
+            (fd = openat(at, "scratch", O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)) != -1)
+                (void)unlinkat(at, "scratch", 0);
+        return fd == -1 ? -errno : fd;
+}
+
 size_t long_path_from_fd(int fd, size_t levels, char ret_path[static LONG_PATH_SIZE])
 {
         char link[32];

@@ -78,6 +78,8 @@ DIR *tree_open_stream(int at, const char *dir);
 /* Opens an entry of `at` for reading, without following a link or waiting for a FIFO. Returns a descriptor or a
  * negative errno. A negative `at` is returned unchanged. */
 int tree_open_entry(int at, const char *name);
+/* Creates a temporary file in the work area that never gets a name. Returns a descriptor or a negative errno. */
+int tree_create_scratch_file(const struct mirror_tree *t);
 bool tree_is_same_file(const struct stat *a, const struct stat *b);
 /* ITEM_PATH_SIZE limits the path within the tree, so the whole path can be too long for the kernel. */
 #define LONG_PATH_SIZE (2 * (size_t)ITEM_PATH_SIZE)

@@ -3,7 +3,6 @@
 #include "resource/mirror/replica/replica.h"
 
 #include "base/text.h"
-#include "resource/mirror/apply/symlink_order.h"
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/replica/change_hook.h"
@@ -46,7 +45,7 @@ static int receive_content(void *user, const struct queued_change *w, int fd)
 
         if (w->item.size >= APPLY_LARGE_FILE_BYTES)
                 trash_reclaim_space(f->mirror->trash, w->item.size);
-        int error = fd < 0 ? -EIO : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
+        int error = fd < 0 ? fd : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
 
         return replica_receive_file(f, w, fd, error);
 }

@@ -46,19 +46,6 @@ static bool is_stopped(const struct snapshot_job *job)
         return job->stop && atomic_load(job->stop);
 }
 
-static int create_snapshot_file(const struct mirror_tree *t)
-{
-        static const char name[] = "snapshot";
-        int at = t->work_fd[WORK_DIR_STAGING], fd = openat(at, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-
-        if (fd != -1 || errno != EOPNOTSUPP)
-                return fd;
-        fd = openat(at, name, O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-        if (fd != -1)
-                (void)unlinkat(at, name, 0);
-        return fd;
-}
-
 static bool has_free_space(int copy, const struct stat *file)
 {
         struct statvfs disk;
@@ -202,9 +189,9 @@ int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct
         struct copy_attempt a = {.job = job, .filled = *copy != NULL};
         struct stat st;
 
-        a.copy_fd = *copy ? (*copy)->fd : create_snapshot_file(job->tree);
-        if (a.copy_fd == -1)
-                return -errno;
+        a.copy_fd = *copy ? (*copy)->fd : tree_create_scratch_file(job->tree);
+        if (a.copy_fd < 0)
+                return a.copy_fd;
         if (!*copy)
                 *copy = snapshot_new(a.copy_fd);
         if (!*copy)

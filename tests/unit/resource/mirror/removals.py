@@ -57,8 +57,8 @@ REMOVALS = [
      "scenarios written_through_an_old_mapping"),
     ("M5", "a replica fetches files before it creates their directories", "apply/apply.c",
      "        error = error ? error : apply_directories(&r, published);\n"
-     "        error = error ? error : round_apply_files(&r, published);\n",
-     "        error = error ? error : round_apply_files(&r, published);\n"
+     "        error = error ? error : apply_files(&r, published);\n",
+     "        error = error ? error : apply_files(&r, published);\n"
      "        error = error ? error : apply_directories(&r, published);\n",
      "copies a_new_directory_comes_with_its_files"),
     ("M5", "names with the same inode are treated as one file without further checks", "scan/name_history.c",
@@ -144,13 +144,13 @@ REMOVALS = [
      "                m->fully_scanned = run_full_scan(f);\n", "                m->fully_scanned = true;\n",
      "copies changed_by_hand_while_it_was_off"),
     ("M12", "a received file is accepted without checking its hash", "apply/stage.c",
-     "        if (!error && memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) != 0)\n", "        if (false)\n",
+     "        if (!error && !apply_hash_matches(c, &w->item))\n", "        if (false)\n",
      "copies changed_since_it_was_told"),
     ("M12", "a new file becomes visible before it is on disk", ["apply/sync.c", "apply/small_files.c"],
      ["        if (count == 0)\n                return 0;\n", "apply_sync_file(s->applier, fd)"],
      ["        if (true)\n                return 0;\n", "0"],
      "lab test_a_power_cut_leaves_no_half_of_a_file"),
-    ("M12", "a new file becomes visible although the manifest has no space for it", "apply/files.c",
+    ("M12", "a new file becomes visible although the manifest has no space for it", "apply/apply.c",
      "        if (count + small > 0 && !manifest_has_free_space(r->applier->manifest))\n                return -ENOSPC;\n", "",
      "copies nothing_comes_that_cannot_be_written_down"),
     ("M12", "a new file overwrites the old file instead of being exchanged with it", "apply/install.c",
