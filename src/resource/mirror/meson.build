@@ -21,14 +21,14 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'primary/server.c',
     'primary/shutdown.c', 'primary/sync.c', 'primary/upload.c', 'replica/change_hook.c',
     'replica/connect.c', 'replica/delta.c', 'replica/fetch.c',
-    'replica/local_scan.c', 'replica/replica.c', 'replica/settings.c',
+    'replica/local_scan.c', 'replica/replica.c',
     'request/request.c', 'request/progress.c',
     'scan/busy_files.c', 'scan/content.c', 'scan/file_events.c',
     'scan/name_history.c', 'scan/path_set.c', 'scan/scan.c', 'scan/skip.c',
     'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/deletions.c',
     'trash/store.c', 'trash/requests.c',
     'trash/trash.c', '../../monitor/check/types/mirror_lag.c',
-    'apply/patch.c', 'replica/blocks.c', 'snapshot/commits.c', 'snapshot/pages.c',
+    'apply/patch.c', 'snapshot/commits.c', 'snapshot/pages.c',
     dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd], include_directories: inc)
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)

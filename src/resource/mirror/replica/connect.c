@@ -5,6 +5,7 @@
 
 #include "base/net/vrf.h"
 #include "base/text.h"
+#include "resource/mirror/net/gcm.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +26,8 @@ static int open_socket(const struct mirror *m, const struct ip *owner)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(owner, m->port, &address);
-        int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
+        auto_close int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        int error = 0;
         socklen_t n = sizeof(error);
 
         if (fd == -1)
@@ -39,12 +41,8 @@ static int open_socket(const struct mirror *m, const struct ip *owner)
                         error = ETIMEDOUT;
         if (!error)
                 getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n);
-        if (error) {
-                close(fd);
-                return -error;
-        }
         fcntl(fd, F_SETFL, 0);
-        return fd;
+        return error ? -error : take_fd(&fd);
 }
 
 int replica_open_primary_socket(struct mirror *m, const struct ip *owner)
@@ -180,6 +178,27 @@ static uint32_t choose_slice_ms(int fd)
         return SLICE_MS + SLICE_ROUND_TRIPS * (tcp.tcpi_rtt / 1000);
 }
 
+static uint32_t get_feature_flags(const struct mirror *m)
+{
+        /* A cluster node always accepts security attributes, because it must pass them on if it becomes the
+         * next primary. */
+        bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
+
+        return PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH | PROTO_FEATURE_FORK_CHECK |
+               (m->options.owners == MIRROR_OWNERS_NAME ? PROTO_FEATURE_ID_MAPPING : 0) |
+               (security ? PROTO_FEATURE_SECURITY_XATTRS : 0) |
+               (gcm_is_accelerated() ? PROTO_FEATURE_LARGE_MESSAGES : 0);
+}
+
+int replica_apply_excludes(struct mirror_replica *f, const char *primary)
+{
+        struct mirror *m = f->mirror;
+        int result = exclude_apply_patterns(&m->exclude, m->manifest, m->options.exclude, primary);
+
+        m->fully_scanned &= result == 0;
+        return result < 0 ? result : 0;
+}
+
 /* Performs the handshake. Returns 0 or a negative errno: -EAGAIN if the primary is not ready or the replica
  * must scan first, and -EHOSTDOWN if a replica outside the cluster should try another node. */
 static int perform_handshake(struct mirror_replica *f)
@@ -194,14 +213,14 @@ static int perform_handshake(struct mirror_replica *f)
         text_copy(hello.node, sizeof(hello.node), m->node);
         text_copy(hello.epoch, sizeof(hello.epoch), m->epoch);
         hello.newest_timeline = manifest_get_number(m->manifest, "seen");
-        hello.features = replica_feature_flags(m);
+        hello.features = get_feature_flags(m);
         proto_send_hello(f->channel, &hello);
         int error = channel_flush(f->channel);
         error = error ? error : channel_next_message(f->channel, &tag, &r);
         if (error)
                 return error;
         if (tag == PROTO_REFUSED) {
-                proto_decode_text(&r, why, sizeof(why));
+                reader_get_text(&r, why, sizeof(why));
                 adopt_hash_seed_from_refusal(f, &r);
                 if (m->node_count == 0) {
                         mirror_set_status_text(m, "the primary %s", why);
@@ -255,12 +274,7 @@ int replica_connect_primary(struct mirror_replica *f, int fd)
 {
         mirror_register_replica_socket(f->mirror, fd);
         f->channel = channel_client_handshake(fd, f->mirror->secret, f->mirror->id);
-        if (!f->channel) {
-                int error = -errno;
-                mirror_register_replica_socket(f->mirror, -1);
-                return error;
-        }
-        int error = perform_handshake(f);
+        int error = f->channel ? perform_handshake(f) : -errno;
         if (error)
                 replica_disconnect_primary(f);
         else

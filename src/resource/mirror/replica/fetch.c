@@ -73,15 +73,14 @@ static void count_received_bytes(struct mirror_replica *f, size_t n)
         }
 }
 
-int replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,
-                         uint64_t offset, uint64_t size)
+void replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,
+                          uint64_t offset, uint64_t size)
 {
         struct proto_file_request g = {.offset = offset, .size = size};
 
         text_copy(g.dir, sizeof(g.dir), w->dir);
         text_copy(g.name, sizeof(g.name), w->name);
         proto_send_file_request(f->channel, tag, &g); /* The request is buffered until a reply is needed. */
-        return 0;
 }
 
 int replica_receive_message(struct mirror_replica *f, uint8_t *ret_tag, struct reader *ret_message)

@@ -33,10 +33,8 @@
 
 static int request_content(void *user, const struct queued_change *w, uint64_t offset)
 {
-        struct mirror_replica *f = user;
-
-        return replica_request_file(f, offset > 0 ? PROTO_GET_RANGE : PROTO_GET_FILE, w, offset,
-                                    w->item.size);
+        replica_request_file(user, offset > 0 ? PROTO_GET_RANGE : PROTO_GET_FILE, w, offset, w->item.size);
+        return 0;
 }
 
 static int receive_content(void *user, const struct queued_change *w, int fd)
@@ -83,6 +81,25 @@ static void mark_entry_skipped(const struct mirror_replica *f, struct queued_cha
         w->sort_key = 0;
 }
 
+/* Adapts an entry from the primary to this replica's exclude patterns and to its user and group IDs. */
+static void translate_entry(const struct mirror_replica *f, struct queued_change *w)
+{
+        bool is_directory =
+                w->item.type == ITEM_DIRECTORY || (w->item.type == ITEM_SKIPPED && !item_is_file(&w->item));
+
+        if (w->item.type == ITEM_DELETED ||
+            !exclude_matches(&f->mirror->exclude, w->dir, w->name, is_directory)) {
+                id_map_translate(&f->id_map, &w->item);
+                return;
+        }
+        /* This replica excludes the entry, so turn the change into a deletion. That does not remove an
+         * excluded local file, because a deletion affects only entries with a manifest row. If the name does
+         * have a row, the local entry is of another type (for example, a file where the pattern matches only
+         * directories). That entry is outdated and should be deleted. */
+        item_destroy(&w->item);
+        w->item = (struct item){.type = ITEM_DELETED};
+}
+
 /* Stores a file's former name, which this replica needs if it becomes the next primary (mirror rule M9). */
 static void receive_rename(struct mirror_replica *f, struct reader *r)
 {
@@ -122,7 +139,7 @@ static int receive_changes(struct mirror_replica *f, bool resumes, struct proto_
                          * cause its deletion. */
                         if (r.failed)
                                 mark_entry_skipped(f, &w);
-                        replica_translate_entry(f, &w);
+                        translate_entry(f, &w);
                         links |= w.item.type == ITEM_SYMLINK;
                         change_queue_put(m, &w);
                         item_destroy(&last.item);
@@ -155,7 +172,12 @@ static int receive_changes(struct mirror_replica *f, bool resumes, struct proto_
                 proto_decode_changes_end(&r, ret_end);
         if (!error && r.failed)
                 error = -EBADMSG;
-        error = error ? error : replica_check_id_map(f);
+        if (!error && f->id_map.unresolved) {
+                mirror_set_status_text(
+                        f->mirror,
+                        "cannot look up a user or group on this node (setting owners = name); check the name service");
+                error = -EAGAIN;
+        }
         if (!error && ret_end->abridged && change_queue_predict_digest(m, digest) != ret_end->digest)
                 error = resumes ? -ERESTART : -EBADMSG;
         if (!error && f->scan_pending)

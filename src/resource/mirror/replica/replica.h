@@ -91,27 +91,19 @@ void replica_role_end(struct mirror_replica *f);
 
 /* --- Internal interface of this directory --- */
 
-/* Opens a TCP connection to the primary, at the first of `m->links` that answers, or at `owner` if there are none (connect.c). Returns a blocking socket that the caller
- * owns, or a negative errno. -ETIMEDOUT is also returned if the role is stopped during the wait. */
+/* Connects to the first of `m->links` that answers, or to `owner` if there are none (connect.c). Returns a
+ * blocking socket that the caller owns, -ECANCELED if the role is stopped, or another negative errno. */
 int replica_open_primary_socket(struct mirror *m, const struct ip *owner);
 
 /* Scans the paths of the queued changes, in a transaction. Returns -EAGAIN if a full scan must come first. */
 int replica_scan_queued_paths(struct mirror_replica *f);
-/* Returns the feature bits that this replica announces in PROTO_HELLO (settings.c). */
-uint32_t replica_feature_flags(const struct mirror *m);
 /* Applies the exclude patterns of the replica and of the primary. If `primary` is NULL, its last known
  * patterns are used. Returns 0 or a negative errno. */
 int replica_apply_excludes(struct mirror_replica *f, const char *primary);
-/* Adapts an entry from the primary to this replica's exclude patterns and to its user and group IDs. */
-void replica_translate_entry(const struct mirror_replica *f, struct queued_change *w);
-/* To be called after the entries of a reply have been received. Returns -EAGAIN if a user or group could not
- * be looked up; the entries must then not be applied. */
-int replica_check_id_map(const struct mirror_replica *f);
 
-/* Queues a request for a file or a part of a file (fetch.c). Always returns 0; a lost connection is
- * detected when the reply is read. */
-int replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,
-                         uint64_t offset, uint64_t size);
+/* Queues a request for a range of a file (fetch.c). A lost connection is detected when the reply is read. */
+void replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,
+                          uint64_t offset, uint64_t size);
 /* Reads the primary's next message like channel_next_message(), and records that the primary is alive, even
  * during a long transfer. */
 int replica_receive_message(struct mirror_replica *f, uint8_t *ret_tag, struct reader *ret_message);
@@ -128,5 +120,5 @@ void replica_progress_end(struct mirror_replica *f);
  * content_source.fetch_delta (delta.c). */
 int replica_fetch_delta(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                         bool cloned);
-/* Implements content_source.fetch_patch (blocks.c). */
+/* Implements content_source.fetch_patch (delta.c). */
 int replica_fetch_patch(void *user, const struct queued_change *w, struct patch *p);
