@@ -199,3 +199,5 @@ int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
  * primary_role_run() also returns after the orderly shutdown that `shutdown_requested` requests. */
 void primary_role_run(struct mirror *m);
 void replica_role_run(struct mirror *m);
+/* Returns the pause after a full scan of this duration, in either role. */
+int64_t mirror_full_scan_pause_ms(int64_t duration_ms, bool has_events);

@@ -3,6 +3,7 @@
 #include "resource/mirror/net/listener.h"
 
 #include "base/log.h"
+#include "base/net/socket.h"
 #include "base/net/vrf.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/net/channel.h"
@@ -13,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -29,12 +29,10 @@ struct listener {
         mirror_connection_fn *on_connection;
         void *user;
         _Atomic int connection_count;
-};
-
-/* One of the addresses of a listener. */
-struct listen_address {
-        struct listener *listener;
-        struct ip ip;
+        struct listen_address {
+                struct listener *listener;
+                struct ip ip;
+        } address[];
 };
 
 /* An accepted connection. */
@@ -72,7 +70,6 @@ static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
                 .msg_iov = &io, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof(space)};
         struct cmsghdr *c = CMSG_FIRSTHDR(&m);
         struct sockaddr_un name;
-        struct timeval limit = {.tv_sec = CHANNEL_TIMEOUT_S};
         socklen_t size = make_handoff_address(d, id, &name);
         auto_close int to = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
@@ -83,7 +80,7 @@ static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
         /* If no process takes the connection, consume its greeting before closing it. Otherwise the
          * connection would end differently than after a greeting with a wrong key, which would reveal to the
          * peer whether the mirror exists. */
-        if (to == -1 || setsockopt(to, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == -1 ||
+        if (to == -1 || socket_set_timeout(to, span_s(CHANNEL_TIMEOUT_S)) < 0 ||
             connect(to, (struct sockaddr *)&name, size) == -1 || !is_same_user_peer(to) ||
             sendmsg(to, &m, MSG_NOSIGNAL) == -1)
                 (void)recv(fd, hello, sizeof(hello), MSG_DONTWAIT);
@@ -113,11 +110,10 @@ static int receive_connection_fd(int from)
 static void *run_connection_thread(void *user)
 {
         struct accepted_connection g = *(struct accepted_connection *)user;
-        struct timeval timeout = {.tv_sec = CHANNEL_TIMEOUT_S};
         uint8_t hello[CHANNEL_HELLO_SIZE];
 
         free(user);
-        setsockopt(g.fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+        (void)socket_set_timeout(g.fd, span_s(CHANNEL_TIMEOUT_S));
         if (!g.handed_off && recv(g.fd, hello, sizeof(hello), MSG_PEEK | MSG_WAITALL) != sizeof(hello))
                 close(g.fd);
         else if (!g.handed_off && channel_hello_mirror_id(hello) != g.listener->id)
@@ -141,8 +137,7 @@ static void start_connection_thread(struct listener *d, int fd, bool handed)
                 d->connection_count--;
                 free(g);
         }
-        if (fd != -1)
-                close(fd);
+        cleanup_close(&fd);
 }
 
 /* Binds the Unix socket and listens on it. Returns 0 or a negative errno. */
@@ -216,18 +211,6 @@ static int listen_tcp(const struct listener *d, const struct ip *ip, unsigned vr
         return -1;
 }
 
-/* Accepts connections until the address moves to another VRF. */
-static void accept_tcp_connections(struct listener *d, const struct ip *ip, int fd, int watch, unsigned vrf)
-{
-        while (vrf_wait_readable(fd, watch, ip, vrf)) {
-                int guest = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
-                if (guest == -1)
-                        usleep(RETRY_INTERVAL_US / 10);
-                else
-                        start_connection_thread(d, guest, false);
-        }
-}
-
 static void *run_tcp_listener(void *user)
 {
         const struct listen_address *a = user;
@@ -237,10 +220,15 @@ static void *run_tcp_listener(void *user)
         for (;;) {
                 unsigned vrf = vrf_for_local_address(&a->ip);
                 int fd = listen_tcp(d, &a->ip, vrf);
-                if (fd != -1) {
-                        accept_tcp_connections(d, &a->ip, fd, watch, vrf);
-                        close(fd);
+                while (fd != -1 && vrf_wait_readable(fd, watch, &a->ip, vrf)) {
+                        int guest = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
+                        if (guest == -1)
+                                usleep(RETRY_INTERVAL_US / 10);
+                        else
+                                start_connection_thread(d, guest, false);
                 }
+                if (fd != -1)
+                        close(fd);
                 /* After the address has moved to another VRF, wait long enough for the cache in
                  * vrf_for_local_address() to expire. */
                 usleep(fd == -1 ? RETRY_INTERVAL_US : 2 * RETRY_INTERVAL_US);
@@ -251,7 +239,7 @@ static void *run_tcp_listener(void *user)
 int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint32_t id,
                          mirror_connection_fn *on_connection, void *user)
 {
-        struct listener *d = calloc(1, sizeof(*d));
+        struct listener *d = calloc(1, sizeof(*d) + count * sizeof(d->address[0]));
 
         if (!d)
                 return -ENOMEM;
@@ -270,13 +258,8 @@ int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint3
                 return error;
         }
         for (size_t i = 0; i < count && !error; i++) {
-                struct listen_address *a = malloc(sizeof(*a));
-                if (!a)
-                        return -ENOMEM;
-                *a = (struct listen_address){.listener = d, .ip = ip[i]};
-                error = mirror_start_thread(run_tcp_listener, a);
-                if (error)
-                        free(a);
+                d->address[i] = (struct listen_address){.listener = d, .ip = ip[i]};
+                error = mirror_start_thread(run_tcp_listener, &d->address[i]);
         }
         return error;
 }

@@ -36,6 +36,14 @@ static void decode_optional_text(struct reader *r, char text[static PROTO_REASON
                 decode_name(r, text, PROTO_REASON_SIZE);
 }
 
+static void decode_bytes(struct reader *r, uint8_t *to, size_t n)
+{
+        const uint8_t *bytes = reader_get_bytes(r, n);
+
+        if (!r->failed)
+                memcpy(to, bytes, n);
+}
+
 static bool is_valid_path(const char *dir, const char *name)
 {
         return item_path_is_valid(dir, name) && !tree_is_reserved_path(dir, name);
@@ -72,11 +80,6 @@ void proto_send_refused(struct channel *w, const char *why, const uint8_t *seed)
         channel_end_message(w);
 }
 
-void proto_decode_text(struct reader *r, char *text, size_t size)
-{
-        reader_get_text(r, text, size);
-}
-
 void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
 {
         struct writer *to = channel_begin_message(w, PROTO_WELCOME,
@@ -98,7 +101,7 @@ void proto_decode_welcome(struct reader *r, struct proto_welcome *ret)
 {
         ret->timeline = reader_get_u64(r);
         ret->base_version = reader_get_u64(r);
-        const uint8_t *seed = reader_get_bytes(r, HASH_SEED_SIZE);
+        decode_bytes(r, ret->seed, HASH_SEED_SIZE);
         timelines_decode(r, &ret->history);
         ret->supports_chunks = reader_remaining(r) && reader_get_u8(r) != 0;
         ret->continued_timeline = reader_remaining(r) ? reader_get_u64(r) : 0;
@@ -107,8 +110,6 @@ void proto_decode_welcome(struct reader *r, struct proto_welcome *ret)
                 decode_name(r, ret->exclude, sizeof(ret->exclude));
         ret->features = reader_remaining(r) ? reader_get_u32(r) : 0;
         r->failed |= ret->timeline == 0 || ret->timeline > INT64_MAX;
-        if (!r->failed)
-                memcpy(ret->seed, seed, HASH_SEED_SIZE);
 }
 
 void proto_send_content_record(struct channel *w, enum proto_tag tag, const struct content_record *c)
@@ -123,12 +124,9 @@ void proto_send_content_record(struct channel *w, enum proto_tag tag, const stru
 
 void proto_decode_content_record(struct reader *r, struct content_record *ret)
 {
-        const uint8_t *hash = reader_get_bytes(r, MIRROR_HASH_SIZE);
-
+        decode_bytes(r, ret->hash, MIRROR_HASH_SIZE);
         ret->version = reader_get_u64(r);
         ret->origin = reader_get_u64(r);
-        if (!r->failed)
-                memcpy(ret->hash, hash, MIRROR_HASH_SIZE);
 }
 
 void proto_send_rename(struct channel *w, const struct rename_record *f)
@@ -144,16 +142,11 @@ void proto_send_rename(struct channel *w, const struct rename_record *f)
 
 void proto_decode_rename(struct reader *r, struct rename_record *ret)
 {
-        const uint8_t *name = reader_get_bytes(r, MIRROR_HASH_SIZE),
-                      *before = reader_get_bytes(r, MIRROR_HASH_SIZE);
-
+        decode_bytes(r, ret->new_path_hash, MIRROR_HASH_SIZE);
+        decode_bytes(r, ret->old_path_hash, MIRROR_HASH_SIZE);
         ret->stamp.timeline = reader_get_u64(r);
         ret->stamp.version = reader_get_u64(r);
         r->failed |= ret->stamp.timeline > INT64_MAX || ret->stamp.version > INT64_MAX;
-        if (r->failed)
-                return;
-        memcpy(ret->new_path_hash, name, MIRROR_HASH_SIZE);
-        memcpy(ret->old_path_hash, before, MIRROR_HASH_SIZE);
 }
 
 void proto_send_owner_name(struct channel *w, const struct identity *i)
@@ -171,12 +164,6 @@ void proto_decode_owner_name(struct reader *r, struct identity *ret)
         ret->is_group = reader_get_u8(r) != 0;
         ret->id = reader_get_u32(r);
         decode_name(r, ret->name, sizeof(ret->name));
-}
-
-void proto_send_ready(struct channel *w)
-{
-        channel_begin_message(w, PROTO_READY, 8);
-        channel_end_message(w);
 }
 
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a)
@@ -327,20 +314,6 @@ void proto_send_upload(struct channel *w, const struct proto_upload *u)
         channel_end_message(w);
 }
 
-void proto_send_block_hashes(struct channel *w, const uint8_t *hashes, size_t count)
-{
-        writer_put_bytes(channel_begin_message(w, PROTO_BLOCK_HASHES, count * MIRROR_HASH_SIZE), hashes,
-                         count * MIRROR_HASH_SIZE);
-        channel_end_message(w);
-}
-
-void proto_send_chunk_list(struct channel *w, const uint8_t *chunks, size_t count)
-{
-        writer_put_bytes(channel_begin_message(w, PROTO_CHUNK_LIST, count * PROTO_CHUNK_RECORD_SIZE), chunks,
-                         count * PROTO_CHUNK_RECORD_SIZE);
-        channel_end_message(w);
-}
-
 static void decode_file_range(struct reader *r, struct proto_file_request *ret)
 {
         decode_name(r, ret->dir, sizeof(ret->dir));
@@ -360,12 +333,8 @@ void proto_decode_pages_request(struct reader *r, struct proto_file_request *ret
 {
         decode_file_range(r, ret);
         ret->slice_ms = 0;
-        const uint8_t *old = reader_get_bytes(r, MIRROR_HASH_SIZE),
-                      *new = reader_get_bytes(r, MIRROR_HASH_SIZE);
-        if (r->failed)
-                return;
-        memcpy(ret->old_hash, old, MIRROR_HASH_SIZE);
-        memcpy(ret->new_hash, new, MIRROR_HASH_SIZE);
+        decode_bytes(r, ret->old_hash, MIRROR_HASH_SIZE);
+        decode_bytes(r, ret->new_hash, MIRROR_HASH_SIZE);
 }
 
 void proto_decode_upload(struct reader *r, struct proto_upload *ret)
@@ -383,9 +352,9 @@ void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes,
         channel_end_message(w);
 }
 
-void proto_send_inline_content(struct channel *w, const void *bytes, size_t n)
+void proto_send_bytes(struct channel *w, enum proto_tag tag, const void *bytes, size_t n)
 {
-        writer_put_bytes(channel_begin_message(w, PROTO_INLINE_CONTENT, n), bytes, n);
+        writer_put_bytes(channel_begin_message(w, (uint8_t)tag, n), bytes, n);
         channel_end_message(w);
 }
 

@@ -153,7 +153,6 @@ void proto_send_welcome(struct channel *w, const struct proto_welcome *s);
 void proto_send_content_record(struct channel *w, enum proto_tag tag, const struct content_record *c);
 void proto_send_rename(struct channel *w, const struct rename_record *f);
 void proto_send_owner_name(struct channel *w, const struct identity *i);
-void proto_send_ready(struct channel *w);
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a);
 /* `replaced` tells the replica that it must not append to its old file (struct queued_change). Earlier
  * releases neither send nor read this flag. */
@@ -163,12 +162,10 @@ void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t
 void proto_send_file_request(struct channel *w, enum proto_tag tag, const struct proto_file_request *g);
 void proto_send_pages_request(struct channel *w, const struct queued_change *new, const uint8_t *old_hash);
 void proto_send_upload(struct channel *w, const struct proto_upload *u);
-void proto_send_block_hashes(struct channel *w, const uint8_t *hashes, size_t count);
 #define PROTO_CHUNK_RECORD_SIZE (MIRROR_HASH_SIZE + 4)
-/* `chunks` holds `count` records of PROTO_CHUNK_RECORD_SIZE bytes. */
-void proto_send_chunk_list(struct channel *w, const uint8_t *chunks, size_t count);
 void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes, size_t n);
-void proto_send_inline_content(struct channel *w, const void *bytes, size_t n);
+/* Sends a message without fields: PROTO_READY, PROTO_INLINE_CONTENT, PROTO_BLOCK_HASHES or PROTO_CHUNK_LIST. */
+void proto_send_bytes(struct channel *w, enum proto_tag tag, const void *bytes, size_t n);
 void proto_send_root_attributes(struct channel *w, const struct item *is);
 void proto_send_file_end(struct channel *w, bool whole);
 void proto_send_slice_end(struct channel *w, uint64_t end);
@@ -176,7 +173,6 @@ void proto_send_progress(struct channel *w, const char *text);
 
 /* Each of the following functions makes the reader fail if the message is invalid. */
 void proto_decode_hello(struct reader *r, struct proto_hello *ret);
-void proto_decode_text(struct reader *r, char *text, size_t size);
 void proto_decode_welcome(struct reader *r, struct proto_welcome *ret);
 void proto_decode_content_record(struct reader *r, struct content_record *ret);
 void proto_decode_rename(struct reader *r, struct rename_record *ret);

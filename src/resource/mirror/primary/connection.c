@@ -5,18 +5,26 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "resource/mirror/apply/in_place.h"
 #include "resource/mirror/fs/attributes.h"
+#include "resource/mirror/fs/entry.h"
 #include "resource/mirror/fs/id_map.h"
+#include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/fs/tree.h"
+#include "resource/mirror/integrity/checker.h"
 #include "resource/mirror/mirror.h"
+#include "resource/mirror/net/chunk.h"
 #include "resource/mirror/net/gcm.h"
-#include "resource/mirror/primary/file_sender.h"
+#include "resource/mirror/net/protocol.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/scan/name_history.h"
 #include "resource/mirror/scan/pattern.h"
 #include "resource/mirror/scan/skip.h"
+#include "resource/mirror/snapshot/snapshot.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <string.h>
 #include <unistd.h>
@@ -36,9 +44,7 @@ struct connection {
         struct connected_replica *replica;
         const struct mirror_tree *tree;
         struct manifest *manifest;
-        uint64_t timeline;
-        struct timelines history;
-        uint8_t seed[HASH_SEED_SIZE];
+        struct proto_welcome welcome;
         /* the last reply told the replica that all renames and deletions up to this version are known */
         uint64_t resolved_version;
         bool sent_final_reply;    /* the last reply was sent after the stopping primary's final scan */
@@ -48,8 +54,182 @@ struct connection {
         struct snapshot_reader snapshots;
         uint32_t features; /* the replica's feature bits */
         struct id_map id_map;
-        char exclude[MIRROR_EXCLUDE_BYTES_MAX]; /* the primary's exclude patterns */
 };
+
+/* --- File contents --- */
+
+/* Bytes of file data in one message. The replica writes whole pages faster than partial ones. */
+#define NORMAL_PAYLOAD_SIZE (40 << 10)
+#define LARGE_PAYLOAD_SIZE  (CHANNEL_LARGE_MESSAGE_MAX - 8)
+
+static int open_in_tree(const struct mirror_tree *t, const struct proto_file_request *g)
+{
+        const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC;
+        char path[ITEM_PATH_SIZE];
+        int fd = item_path_join(g->dir, g->name, path) ? tree_open_path(t, path, flags) : -1;
+
+        if (fd >= 0)
+                return fd;
+        /* Open the directory and the file in two steps. The single step fails if the complete path is too
+         * long, or if the file is a mount point. */
+        auto_close int dir = tree_open_directory(t, g->dir);
+        return dir < 0 ? -1 : openat(dir, g->name, flags);
+}
+
+/* Opens the file or its snapshot. Returns -1 if it is no longer a regular file, or is shorter than requested. */
+static int open_file(struct connection *c, const struct proto_file_request *g)
+{
+        auto_close int fd = snapshot_reader_open(&c->snapshots, g->dir, g->name);
+        struct stat st;
+
+        if (fd == -ENOENT)
+                fd = open_in_tree(c->tree, g);
+        bool usable =
+                fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && (uint64_t)st.st_size >= g->size;
+        return usable ? take_fd(&fd) : -1;
+}
+
+/* Sends some of the bytes from `at` to `end`, and returns their number. Returns 0 if the file cannot be read
+ * or the connection has ended. */
+static size_t send_file_data_message(struct connection *c, int fd, uint64_t at, uint64_t end)
+{
+        static _Thread_local uint8_t ordinary[NORMAL_PAYLOAD_SIZE];
+        bool is_large = c->features & PROTO_FEATURE_LARGE_MESSAGES && gcm_is_accelerated() &&
+                        end - at > NORMAL_PAYLOAD_SIZE && channel_is_fast(c->channel);
+        uint8_t *large = is_large ? channel_get_large_message_buffer(c->channel) : NULL;
+        size_t maximum = large ? LARGE_PAYLOAD_SIZE - (size_t)(at % LARGE_PAYLOAD_SIZE) : NORMAL_PAYLOAD_SIZE;
+        ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < maximum ? (size_t)(end - at) : maximum,
+                          (off_t)at);
+        struct writer to;
+
+        if (n <= 0)
+                return 0;
+        if (!large) {
+                proto_send_file_data(c->channel, at, ordinary, (size_t)n);
+                return (size_t)n;
+        }
+        writer_init(&to, large, 8);
+        writer_put_u64(&to, at);
+        return channel_send_large_message(c->channel, PROTO_FILE_DATA, 8 + (size_t)n) == 0 ? (size_t)n : 0;
+}
+
+/* Sends the file's data and skips its holes. `*ret_end` is the offset that the reply has reached. */
+static bool send_file(struct connection *c, int fd, const struct proto_file_request *g, uint64_t *ret_end)
+{
+        int64_t until = g->slice_ms ? mirror_now_ms() + g->slice_ms : INT64_MAX;
+        uint64_t at = g->offset, size = g->size;
+
+        for (uint64_t end = at; at < size && (at == g->offset || c->replica->active_ms < until);) {
+                if (at == end) {
+                        at = sparse_hole_end(fd, at, size);
+                        end = sparse_data_end(fd, at, size);
+                }
+                if (at == size)
+                        break;
+                size_t n = send_file_data_message(c, fd, at, end);
+                if (n == 0)
+                        return false;
+                c->replica->active_ms = mirror_now_ms();
+                at += n;
+        }
+        *ret_end = at;
+        return true;
+}
+
+/* Sends the pages in which the file's snapshot differs from the replica's version (mirror rule M41). Sends
+ * nothing if they are unknown or too many. */
+static bool send_changed_pages(struct connection *c, int fd, const struct proto_file_request *g)
+{
+        const struct snapshot *s = snapshot_reader_find(&c->snapshots, g->dir, g->name);
+        uint32_t base = s ? page_history_find(&s->history, g->old_hash) : 0;
+        uint64_t changed = 0;
+
+        if (base == 0 || memcmp(s->hash, g->new_hash, MIRROR_HASH_SIZE) != 0)
+                return false;
+        uint64_t page_size = s->history.page_size, count = s->size / page_size;
+        for (size_t i = 0; i < count; i++)
+                changed += s->history.changed_in[i] > base ? page_size : 0;
+        if (changed > patch_size_max(s->size))
+                return false;
+        for (size_t i = 0; i < count; i++)
+                for (uint64_t at = i * page_size, end = at + page_size, n;
+                     s->history.changed_in[i] > base && at < end; at += n) {
+                        n = send_file_data_message(c, fd, at, end);
+                        if (n == 0)
+                                return false;
+                        c->replica->active_ms = mirror_now_ms();
+                }
+        return true;
+}
+
+struct hash_list {
+        struct connection *sender;
+        bool fixed_blocks;
+        struct writer writer;
+        size_t count;
+        uint8_t bytes[PROTO_HASHES_MAX * PROTO_CHUNK_RECORD_SIZE];
+};
+
+static bool flush_hash_list(struct hash_list *list)
+{
+        if (list->count > 0)
+                proto_send_bytes(list->sender->channel,
+                                 list->fixed_blocks ? PROTO_BLOCK_HASHES : PROTO_CHUNK_LIST, list->bytes,
+                                 (size_t)(list->writer.at - list->bytes));
+        writer_init(&list->writer, list->bytes, sizeof(list->bytes));
+        list->count = 0;
+        list->sender->replica->active_ms = mirror_now_ms();
+        return channel_flush(list->sender->channel) == 0;
+}
+
+static bool append_hash(void *user, const struct chunk *k)
+{
+        struct hash_list *list = user;
+
+        writer_put_bytes(&list->writer, k->hash, MIRROR_HASH_SIZE);
+        if (!list->fixed_blocks)
+                writer_put_u32(&list->writer, k->size);
+        return ++list->count < PROTO_HASHES_MAX || flush_hash_list(list);
+}
+
+static bool send_hash_list(struct connection *c, int fd, uint64_t size, uint32_t block_size)
+{
+        struct hash_list list = {.sender = c, .fixed_blocks = block_size != 0};
+
+        writer_init(&list.writer, list.bytes, sizeof(list.bytes));
+        return chunk_split_file(fd, size, block_size, c->welcome.seed, NULL, append_hash, &list) &&
+               flush_hash_list(&list);
+}
+
+/* Returns true if the file is excluded. Excluded files are never announced, but a replica could guess their
+ * names. */
+static bool is_excluded(const struct connection *c, const struct proto_file_request *g)
+{
+        char path[ITEM_PATH_SIZE];
+
+        return c->welcome.exclude[0] &&
+               (!item_path_join(g->dir, g->name, path) || pattern_excludes(c->welcome.exclude, path, false));
+}
+
+static void answer_file_request(struct connection *c, uint8_t tag, const struct proto_file_request *g)
+{
+        auto_close int fd = is_excluded(c, g) ? -1 : open_file(c, g);
+        uint64_t end = 0;
+        bool whole =
+                fd != -1 && (tag == PROTO_GET_BLOCK_HASHES ? send_hash_list(c, fd, g->size, PROTO_BLOCK_SIZE)
+                             : tag == PROTO_GET_CHUNK_LIST ? send_hash_list(c, fd, g->size, 0)
+                             : tag == PROTO_GET_PAGES      ? send_changed_pages(c, fd, g)
+                                                           : send_file(c, fd, g, &end));
+
+        if (whole && tag != PROTO_GET_RANGE && tag != PROTO_GET_PAGES)
+                scrub_record_fetch(g->dir, g->name, g->size);
+        if (whole && g->slice_ms)
+                proto_send_slice_end(c->channel, end);
+        else
+                proto_send_file_end(c->channel, whole);
+}
+
+/* --- The handshake and the changes --- */
 
 static int acquire_replica_slot(struct mirror_server *s, struct channel *w)
 {
@@ -86,7 +266,7 @@ static bool send_lost_version_record(void *user, const struct content_record *k)
 static bool must_protect_fork(const struct mirror_server *s, const struct proto_hello *hello)
 {
         if (hello->features & PROTO_FEATURE_FORK_CHECK ||
-            !timelines_is_fork(&s->history, s->timeline, hello->newest_timeline, true))
+            !timelines_is_fork(&s->welcome.history, s->welcome.timeline, hello->newest_timeline, true))
                 return false;
         mirror_problem_set(
                 "mirror-diverged",
@@ -112,8 +292,6 @@ static int perform_handshake(struct connection *c)
 {
         struct mirror_server *s = c->server;
         struct proto_hello hello;
-        struct proto_welcome w = {.supports_chunks = true,
-                                  .features = PROTO_PRIMARY_SLICES | PROTO_PRIMARY_PATCHES};
         char why[TREE_ERROR_SIZE] = "";
         struct reader r;
         uint8_t tag;
@@ -131,7 +309,7 @@ static int perform_handshake(struct connection *c)
                 text_copy(
                         why, sizeof(why),
                         "and this node have different versions of the cluster state; replication resumes automatically when both have the latest version");
-        else if (!c->external && hello.newest_timeline > s->timeline)
+        else if (!c->external && hello.newest_timeline > s->welcome.timeline)
                 text_copy(
                         why, sizeof(why),
                         "is restarting replication, because this replica has files from another node that became the primary more recently");
@@ -147,35 +325,24 @@ static int perform_handshake(struct connection *c)
         if (!c->external && !why[0])
                 close_earlier_connections(c);
         c->tree = s->tree;
-        c->timeline = w.timeline = s->timeline;
-        w.base_version = s->base_version;
-        c->history = w.history = s->history;
-        w.continued_timeline = s->continued_timeline;
-        memcpy(w.seed, s->seed, sizeof(w.seed));
-        memcpy(c->seed, s->seed, sizeof(c->seed));
+        c->welcome = s->welcome;
         bool prepared = !s->serving && s->has_seed;
         pthread_mutex_unlock(&s->lock);
         if (why[0]) {
-                proto_send_refused(c->channel, why, prepared ? c->seed : NULL);
+                proto_send_refused(c->channel, why, prepared ? c->welcome.seed : NULL);
                 error = channel_flush(c->channel);
                 return error ? error : -EAGAIN;
         }
-        error = manifest_open(s->manifest_path, false, &c->manifest);
+        error = manifest_open(s->config.manifest_path, false, &c->manifest);
         if (error)
                 return error;
         c->features = hello.features;
         c->id_map.by_name = hello.features & PROTO_FEATURE_ID_MAPPING;
-        manifest_begin(c->manifest);
-        exclude_read_primary_patterns(c->manifest, w.exclude);
-        error = manifest_commit(c->manifest);
-        if (error)
-                return error;
-        text_copy(c->exclude, sizeof(c->exclude), w.exclude);
-        proto_send_welcome(c->channel, &w);
+        proto_send_welcome(c->channel, &c->welcome);
         manifest_begin(c->manifest);
         manifest_content_for_each(c->manifest, CONTENT_MISSING, send_lost_version_record, c->channel);
         (void)manifest_commit(c->manifest);
-        proto_send_ready(c->channel);
+        proto_send_bytes(c->channel, PROTO_READY, "", 0);
         return channel_flush(c->channel);
 }
 
@@ -197,7 +364,7 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         struct best_replica_progress *best = &c->server->best;
 
         if (a->after_version != r->attempted_version)
-                r->active_ms = clock_now_ms(CLOCK_BOOTTIME);
+                r->active_ms = mirror_now_ms();
         c->applied_version = a->unfinished == 0 && !a->full_listing ? a->after_version : a->position;
         r->attempted_version = a->after_version;
         r->position = a->position;
@@ -210,7 +377,7 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
                 r->progress[0] = '\0';
         text_copy(r->error, sizeof(r->error), a->error);
         text_copy(r->warning, sizeof(r->warning), a->warning);
-        r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);
+        r->last_request_ms = mirror_now_ms();
         for (int i = 0; i < VERSION_SAMPLES_MAX; i++) {
                 const struct version_sample *then = &c->server->samples[i];
                 if (then->version && then->version <= a->position && then->covers_until_ms > r->caught_up_ms)
@@ -225,8 +392,10 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
                 best->position = reached;
         if (!r->is_external && r->caught_up_ms > best->caught_up_ms)
                 best->caught_up_ms = r->caught_up_ms;
-        if (a->position >= c->server->base_version && a->unfinished == 0)
-                mirror_server_record_caught_up(c->server, r->node);
+        char *names = c->server->caught_up;
+        if (a->position >= c->welcome.base_version && a->unfinished == 0 && !text_has_word(names, r->node))
+                text_format(names + strlen(names), sizeof(c->server->caught_up) - strlen(names), "%s ",
+                            r->node);
         pthread_cond_broadcast(&c->server->cond);
 }
 
@@ -243,21 +412,17 @@ static void send_inline_content(struct connection *c, const char *dir, const str
                 return;
         text_copy(g.dir, sizeof(g.dir), dir);
         text_copy(g.name, sizeof(g.name), r->name);
-        int fd = file_sender_open_file(c->tree, &c->snapshots, &g);
-        if (fd == -1)
-                return;
-        if (pread(fd, bytes, g.size, 0) == (ssize_t)g.size) {
-                proto_send_inline_content(c->channel, bytes, g.size);
+        auto_close int fd = open_file(c, &g);
+        if (fd != -1 && pread(fd, bytes, g.size, 0) == (ssize_t)g.size) {
+                proto_send_bytes(c->channel, PROTO_INLINE_CONTENT, bytes, g.size);
                 c->inline_budget -= (uint32_t)g.size;
         }
-        close(fd);
 }
 
 /* Sends the user and group names that the item needs. Returns the item, without its security attributes if
  * this replica does not accept them. The caller must release `*ret_copy`. */
 static struct item adapt_item_to_replica(struct connection *c, const struct item *is, struct item *ret_copy)
 {
-        *ret_copy = (struct item){0};
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
                 id_map_send_item_names(&c->id_map, c->channel, is);
         return !(c->features & PROTO_FEATURE_SECURITY_XATTRS) && attributes_strip_security(is, ret_copy) == 0
@@ -269,13 +434,12 @@ static bool send_manifest_entry(void *user, const char *dir, const struct manife
 {
         struct connection *c = user;
         struct manifest_row sent = *r;
-        struct item copy;
+        auto_item struct item copy = {0};
 
         snapshot_reader_pin_announced(&c->snapshots, dir, r->name, r->item.hash);
         sent.item = adapt_item_to_replica(c, &r->item, &copy);
         proto_send_entry(c->channel, dir, &sent, scan_is_replacement(c->manifest, r, c->applied_version));
-        item_destroy(&copy);
-        c->replica->active_ms = clock_now_ms(CLOCK_BOOTTIME);
+        c->replica->active_ms = mirror_now_ms();
         send_inline_content(c, dir, r);
         return true;
 }
@@ -298,7 +462,7 @@ static void send_root_attributes(struct connection *c, bool all)
         }
         item_destroy(&c->root);
         c->root = is;
-        struct item copy, sent = adapt_item_to_replica(c, &is, &copy);
+        struct item copy = {0}, sent = adapt_item_to_replica(c, &is, &copy);
         proto_send_root_attributes(c->channel, &sent);
         item_destroy(&copy);
 }
@@ -316,16 +480,17 @@ static void send_entries(struct connection *c, struct version_stamp after)
 
 static void send_listing(struct connection *c, struct version_stamp from, struct proto_changes_end *end)
 {
-        end->abridged = timelines_contain(&c->history, from);
+        end->abridged = timelines_contain(&c->welcome.history, from);
         if (!end->abridged) {
                 send_entries(c, (struct version_stamp){0});
                 return;
         }
         send_entries(c, from);
-        for (size_t i = 0; i < c->history.count; i++)
-                if (c->history.entries[i].timeline > from.timeline)
-                        send_entries(c, (struct version_stamp){.timeline = c->history.entries[i].timeline});
-        send_entries(c, (struct version_stamp){.timeline = c->timeline});
+        for (size_t i = 0; i < c->welcome.history.count; i++)
+                if (c->welcome.history.entries[i].timeline > from.timeline)
+                        send_entries(c, (struct version_stamp){
+                                                .timeline = c->welcome.history.entries[i].timeline});
+        send_entries(c, (struct version_stamp){.timeline = c->welcome.timeline});
         end->digest = manifest_compute_digest(c->manifest);
 }
 
@@ -344,7 +509,7 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         /* Read `resolved_version` before reading the manifest. The value stays valid, because a file that
          * vanishes in between gets a later version. */
         changes_end.resolved_version = c->resolved_version = s->resolved_version;
-        int64_t now = clock_now_ms(CLOCK_BOOTTIME), age = now - mirror_server_published_until(s, now);
+        int64_t now = mirror_now_ms(), age = now - mirror_server_published_until(s, now);
         changes_end.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
         text_copy(changes_end.unpublished_reason, sizeof(changes_end.unpublished_reason),
                   age >= REPORT_REASON_AFTER_MS ? s->unpublished_reason : "");
@@ -369,7 +534,8 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         if (changes_end.full_listing)
                 send_listing(c, a->resume_from, &changes_end);
         else
-                send_entries(c, (struct version_stamp){.timeline = c->timeline, .version = a->after_version});
+                send_entries(c, (struct version_stamp){.timeline = c->welcome.timeline,
+                                                       .version = a->after_version});
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_file_record, c->channel);
         if (c->features & PROTO_FEATURE_PREFETCH)
                 upload_announce(c->channel, c->tree, c->manifest, s->rate == 0 && !c->sent_final_reply);
@@ -385,26 +551,9 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         return channel_flush(c->channel);
 }
 
-/* Returns true if the file is excluded. Excluded files are never announced, but a replica could guess their
- * names. */
-static bool is_excluded(const struct connection *c, const struct proto_file_request *g)
-{
-        char path[ITEM_PATH_SIZE];
-
-        return c->exclude[0] &&
-               (!item_path_join(g->dir, g->name, path) || pattern_excludes(c->exclude, path, false));
-}
-
 static int serve_requests(struct connection *c)
 {
         int error = perform_handshake(c);
-        struct file_sender sender = {.channel = c->channel,
-                                     .tree = c->tree,
-                                     .snapshots = &c->snapshots,
-                                     .seed = c->seed,
-                                     .allow_large_messages = c->features & PROTO_FEATURE_LARGE_MESSAGES &&
-                                                             gcm_is_accelerated(),
-                                     .active_ms = &c->replica->active_ms};
 
         while (!error) {
                 struct proto_changes_request a;
@@ -423,13 +572,11 @@ static int serve_requests(struct connection *c)
                                 proto_decode_pages_request(&r, &g);
                         else
                                 proto_decode_file_request(&r, &g);
-                        if (!r.failed && is_excluded(c, &g))
-                                proto_send_file_end(c->channel, false);
-                        else if (!r.failed)
-                                file_sender_handle_request(&sender, tag, &g);
+                        if (!r.failed)
+                                answer_file_request(c, tag, &g);
                 } else if (tag == PROTO_PROGRESS) {
                         pthread_mutex_lock(&c->server->lock);
-                        proto_decode_text(&r, c->replica->progress, sizeof(c->replica->progress));
+                        reader_get_text(&r, c->replica->progress, sizeof(c->replica->progress));
                         pthread_mutex_unlock(&c->server->lock);
                 }
                 if (r.failed)

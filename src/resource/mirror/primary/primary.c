@@ -7,6 +7,7 @@
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/apply/rename.h"
 #include "resource/mirror/integrity/repair.h"
+#include "resource/mirror/mirror.h"
 #include "resource/mirror/primary/requests.h"
 #include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/content.h"
@@ -16,6 +17,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* ms until a file that could not be read yet is scanned again; also the interval between scans during
@@ -293,21 +295,13 @@ static bool on_full_scan_yield(void *user)
         return !atomic_load(&l->mirror->stop);
 }
 
-/* Returns the pause in ms before the next full scan. With file events, a full scan finds only the rare
- * changes that cause no event, such as a write through a hard link outside the tree. The pause grows with the
- * scan's duration, so that these scans use only a small share of a processor. */
-static int64_t full_scan_pause_ms(const struct mirror_primary *l)
+/* With file events, a full scan finds only the rare changes that cause no event, such as a write through a hard
+ * link outside the tree. The pause grows with the scan's duration, which limits its share of a processor. */
+int64_t mirror_full_scan_pause_ms(int64_t duration_ms, bool has_events)
 {
-        int64_t pause = SCAN_PAUSE_FACTOR * l->full_scan_duration_ms,
-                pause_with_events = SCAN_PAUSE_FACTOR_WITH_EVENTS * l->full_scan_duration_ms;
+        int64_t with_events = MIN(SCAN_PAUSE_FACTOR_WITH_EVENTS * duration_ms, SCAN_PAUSE_MAX_MS);
 
-        /* After a read error, use the shorter pause, because only the next full scan can clear the error from
-         * the status. */
-        if (!l->mirror->file_events || l->scan.errors > 0 || pause_with_events < pause)
-                return pause;
-        return pause_with_events < SCAN_PAUSE_MAX_MS ? pause_with_events
-               : pause > SCAN_PAUSE_MAX_MS           ? pause
-                                                     : SCAN_PAUSE_MAX_MS;
+        return MAX(SCAN_PAUSE_FACTOR * duration_ms, has_events ? with_events : 0);
 }
 
 /* Returns the pause after a full scan with read errors. Replicas lag until a scan succeeds (mirror rule M20).
@@ -371,9 +365,12 @@ bool primary_scan_full(struct mirror_primary *l)
          * all contents, which later scans do not, so estimate their duration from the number of files. */
         if (!l->serving && l->full_scan_duration_ms > each)
                 l->full_scan_duration_ms = each;
-        int64_t pause = full_scan_pause_ms(l), minimum = !whole           ? BUSY_SCAN_INTERVAL_MS
-                                                         : m->file_events ? FULL_SCAN_INTERVAL_MS
-                                                                          : POLL_SCAN_INTERVAL_MS;
+        /* After a read error, use the shorter pause, because only a full scan clears the error. */
+        int64_t pause =
+                mirror_full_scan_pause_ms(l->full_scan_duration_ms, m->file_events && !l->scan.errors);
+        int64_t minimum = !whole           ? BUSY_SCAN_INTERVAL_MS
+                          : m->file_events ? FULL_SCAN_INTERVAL_MS
+                                           : POLL_SCAN_INTERVAL_MS;
         if (l->scan.errors > 0)
                 pause = minimum = full_scan_pause_after_error_ms(l, pause);
         else
@@ -382,14 +379,98 @@ bool primary_scan_full(struct mirror_primary *l)
         return whole;
 }
 
+/* --- The problem mirror-file-busy, which names the file that delays replication --- */
+
+#define PROBLEM_CODE "mirror-file-busy"
+/* a replication delay below this is never reported, because it is normal for any file */
+#define LAG_THRESHOLD_MIN_MS       500
+#define MARGIN_MS                  3000
+#define PROBLEM_CLEAR_DELAY_MAX_MS 60000
+#define PATH_DISPLAY_MAX           100 /* trailing bytes of a path to show, so that the reason still fits */
+
+static void raise_busy_file_problem(const char *path, const struct snapshot_file *f)
+{
+        int error = f && (f->read_failed || !f->current) ? f->error : 0;
+        bool is_sqlite = f && f->is_sqlite;
+
+        path += strlen(path) - strnlen(path, PATH_DISPLAY_MAX);
+        if (error == -EAGAIN && is_sqlite)
+                mirror_problem_set(
+                        PROBLEM_CODE,
+                        "the SQLite database %s is written so often that haven cannot get a consistent copy; 'PRAGMA journal_mode = WAL' usually helps",
+                        path);
+        else if (error == -EAGAIN)
+                mirror_problem_set(PROBLEM_CODE,
+                                   "%s is rewritten so often that haven cannot get a consistent copy", path);
+        else if (error == -ENODATA)
+                mirror_problem_set(
+                        PROBLEM_CODE,
+                        "the SQLite database %s is open for writing and shorter than its header says; if this persists, run 'PRAGMA integrity_check' on it",
+                        path);
+        else if (error)
+                mirror_problem_set(
+                        PROBLEM_CODE,
+                        "%s changes continuously, and haven cannot make a temporary copy to send: %s; check the free space on the primary's disk",
+                        path, strerror(-error));
+        else
+                mirror_problem_set(
+                        PROBLEM_CODE,
+                        "%s changes continuously, and replicating it takes longer than the allowed replication lag (setting 'loss')",
+                        path);
+}
+
+struct unsendable_search {
+        struct snapshot_table *snapshots;
+        const struct snapshot_file *found;
+};
+
+/* Sets `found` to the first file that was announced to the replicas but cannot be sent: making its snapshot
+ * has failed, and a replica has recently failed to fetch the file itself. */
+static void find_unsendable_file(void *user, struct snapshot_file *f)
+{
+        struct unsendable_search *s = user;
+
+        if (!s->found && f->error && !f->current &&
+            snapshots_fetch_failure_age(s->snapshots, f->path) < MARGIN_MS)
+                s->found = f;
+}
+
+/* A busy file's lag drops each time the file is replicated, and then grows again. The problem therefore stays
+ * raised for about one more such cycle, so that it does not flap. */
+static void update_busy_problem(struct scan *l, int64_t loss_ms, int64_t *until_ms)
+{
+        const struct busy_file *oldest = busy_files_oldest_pending(l->busy_files);
+        struct unsendable_search unsendable = {.snapshots = l->snapshots};
+        char slowest[ITEM_PATH_SIZE];
+        int64_t now = mirror_now_ms(), limit = MAX(loss_ms, LAG_THRESHOLD_MIN_MS), cycle = limit;
+        int64_t took = snapshots_take_max_latency(l->snapshots, slowest);
+
+        snapshots_for_each(l->snapshots, find_unsendable_file, &unsendable);
+        if (oldest && now - oldest->since_ms > limit) {
+                raise_busy_file_problem(oldest->path, snapshots_find(l->snapshots, oldest->path));
+        } else if (unsendable.found) {
+                raise_busy_file_problem(unsendable.found->path, unsendable.found);
+        } else if (took > limit) {
+                raise_busy_file_problem(slowest, NULL);
+                cycle = took;
+        } else {
+                if (now >= *until_ms)
+                        mirror_problem_clear(PROBLEM_CODE);
+                return;
+        }
+        *until_ms = now + MIN(cycle, PROBLEM_CLEAR_DELAY_MAX_MS) + MARGIN_MS;
+}
+
 static void check_busy_files(struct mirror_primary *l)
 {
         if (mirror_now_ms() < l->next_sweep_ms)
                 return;
         l->next_sweep_ms = mirror_now_ms() + SNAPSHOT_SWEEP_INTERVAL_MS;
-        busy_problem_update(&l->scan, atomic_load(&l->mirror->loss_ms), &l->busy_problem_until_ms);
+        update_busy_problem(&l->scan, atomic_load(&l->mirror->loss_ms), &l->busy_problem_until_ms);
         snapshot_free_unneeded(&l->scan);
 }
+
+/* --- Timelines and the main loop --- */
 
 /* Takes the place of the first full scan if file events have kept the manifest current (mirror rule M38). */
 static bool scan_changes_since_last_role(struct mirror_primary *l)
@@ -467,6 +548,21 @@ static bool renumber_vanished_content(void *manifest, const struct content_recor
         return true;
 }
 
+static void start_server(const struct mirror_primary *l)
+{
+        const struct mirror *m = l->mirror;
+        struct proto_welcome w = {.timeline = l->scan.timeline,
+                                  .base_version = l->scan.version,
+                                  .history = l->history,
+                                  .continued_timeline = l->continued_timeline,
+                                  .supports_chunks = true,
+                                  .features = PROTO_PRIMARY_SLICES | PROTO_PRIMARY_PATCHES};
+
+        memcpy(w.seed, m->seed, sizeof(w.seed));
+        text_copy(w.exclude, sizeof(w.exclude), m->exclude.primary);
+        mirror_server_start(m->server, &m->tree, m->epoch, &w);
+}
+
 int primary_begin_timeline(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -522,8 +618,7 @@ int primary_begin_timeline(struct mirror_primary *l)
         l->resolved_version = l->scan.after_restart ? 0 : l->scan.version;
         l->serving_since_ms = mirror_now_ms();
         report_unpublished_age(l, false);
-        mirror_server_start(m->server, &m->tree, m->epoch, m->seed, l->scan.timeline, l->scan.version,
-                            &l->history, l->continued_timeline);
+        start_server(l);
         l->serving = l->has_missing_content = true;
         publish_changes(l);
         update_status(l);
@@ -546,8 +641,7 @@ bool primary_end_timeline_if_needed(struct mirror_primary *l)
 
 static int next_timeout_ms(const struct mirror_primary *l)
 {
-        int64_t now = mirror_now_ms(),
-                next = l->next_full_scan_ms < l->next_sync_ms ? l->next_full_scan_ms : l->next_sync_ms;
+        int64_t now = mirror_now_ms(), next = MIN(l->next_full_scan_ms, l->next_sync_ms);
 
         if (path_set_has_entries(&l->scan.rescan_paths) || l->resolved_version < l->scan.version)
                 return l->next_rescan_ms > now ? (int)(l->next_rescan_ms - now) : 1;
@@ -589,7 +683,7 @@ void primary_role_end(struct mirror_primary *l)
         busy_files_clear(l->scan.busy_files);
         inner_mounts_destroy(&l->scan.mounts);
         growing_files_unwatch_all();
-        busy_problem_clear(&l->busy_problem_until_ms);
+        mirror_problem_clear(PROBLEM_CODE);
         m->fully_scanned = l->serving && m->file_events && l->next_full_scan_ms != 0;
 }
 

@@ -32,8 +32,7 @@ struct mirror_primary {
         /* the newest version whose files have been flushed to disk, and the newest version for which the
          * manifest has been flushed */
         uint64_t synced_version, checkpoint_version;
-        uint64_t
-                syncing_version; /* the version that `sync_thread` is flushing; 0 if there is no such thread */
+        uint64_t syncing_version; /* the version that `sync_thread` is flushing, or 0 */
         pthread_t sync_thread;
         int64_t synced_ms, checkpoint_ms;
         /* some changes have not been announced to the replicas for several seconds; also stored in the
@@ -88,9 +87,3 @@ void primary_finish_flush(struct mirror_primary *l, bool wait);
 void primary_shut_down(struct mirror_primary *l);
 /* Stops serving replicas and releases the role's resources. */
 void primary_role_end(struct mirror_primary *l);
-
-/* Raises the problem mirror-file-busy if a file takes longer than `loss_ms` to replicate, and clears it
- * otherwise. The primary calls this regularly. `*until_ms` holds the time until which the problem stays
- * raised, or 0 if it is not raised. */
-void busy_problem_update(struct scan *l, int64_t loss_ms, int64_t *until_ms);
-void busy_problem_clear(int64_t *until_ms);

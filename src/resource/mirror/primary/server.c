@@ -19,23 +19,15 @@
 struct mirror_server *mirror_server_new(const struct mirror_server_config *setup)
 {
         struct mirror_server *s = calloc(1, sizeof(*s));
-        pthread_condattr_t clock;
 
-        if (!s)
-                return NULL;
-        s->snapshots = snapshots_new();
-        if (!s->snapshots) {
+        if (!s || !(s->snapshots = snapshots_new())) {
                 free(s);
                 return NULL;
         }
         s->config = *setup;
-        text_copy(s->manifest_path, sizeof(s->manifest_path), setup->manifest_path);
         text_copy(s->refusal_reason, sizeof(s->refusal_reason), "is not ready to send files yet");
         pthread_mutex_init(&s->lock, NULL);
-        pthread_condattr_init(&clock);
-        pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-        pthread_cond_init(&s->cond, &clock);
-        pthread_condattr_destroy(&clock);
+        pthread_cond_init(&s->cond, NULL);
         return s;
 }
 
@@ -66,26 +58,22 @@ void mirror_server_set_rate_limit(struct mirror_server *s, uint64_t rate)
 void mirror_server_announce_seed(struct mirror_server *s, const uint8_t seed[static HASH_SEED_SIZE])
 {
         pthread_mutex_lock(&s->lock);
-        memcpy(s->seed, seed, HASH_SEED_SIZE);
+        memcpy(s->welcome.seed, seed, HASH_SEED_SIZE);
         s->has_seed = true;
         pthread_mutex_unlock(&s->lock);
 }
 
 void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, const char *epoch,
-                         const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
-                         const struct timelines *history, uint64_t before)
+                         const struct proto_welcome *welcome)
 {
         pthread_mutex_lock(&s->lock);
         s->tree = t;
         text_copy(s->epoch, sizeof(s->epoch), epoch);
-        memcpy(s->seed, seed, HASH_SEED_SIZE);
-        s->timeline = line;
-        s->base_version = s->version = floor;
+        s->welcome = *welcome;
+        s->version = welcome->base_version;
         s->resolved_version = 0;
         memset(s->samples, 0, sizeof(s->samples));
-        s->history = *history;
-        s->continued_timeline = before;
-        s->caught_up_count = 0;
+        s->caught_up[0] = '\0';
         s->best = (struct best_replica_progress){0};
         s->serving = true;
         pthread_mutex_unlock(&s->lock);
@@ -146,18 +134,15 @@ bool mirror_server_has_successor(struct mirror_server *s)
         return has;
 }
 
-static bool has_caught_up_once(const struct mirror_server *s, const char *name)
+/* Returns true if the nodes are known, and all are among the space-separated `names`. */
+static bool includes_all_nodes(const struct mirror_server *s, const char *names)
 {
-        for (size_t i = 0; i < s->caught_up_count; i++)
-                if (strcmp(s->caught_up_names[i], name) == 0)
-                        return true;
-        return false;
-}
+        char name[64];
 
-void mirror_server_record_caught_up(struct mirror_server *s, const char *name)
-{
-        if (s->caught_up_count < SERVER_REPLICAS_MAX && !has_caught_up_once(s, name))
-                text_copy(s->caught_up_names[s->caught_up_count++], sizeof(s->caught_up_names[0]), name);
+        for (const char *at = s->nodes; mirror_next_word(&at, name, sizeof(name));)
+                if (!text_has_word(names, name))
+                        return false;
+        return s->nodes[0] != '\0';
 }
 
 void mirror_server_set_nodes(struct mirror_server *s, const char *nodes)
@@ -169,16 +154,10 @@ void mirror_server_set_nodes(struct mirror_server *s, const char *nodes)
 
 bool mirror_server_all_caught_up_once(struct mirror_server *s)
 {
-        char name[64];
-
         pthread_mutex_lock(&s->lock);
-        bool all = s->nodes[0] != '\0';
-        for (const char *at = s->nodes; *at && all; at += strcspn(at, " "), at += *at == ' ') {
-                text_format(name, sizeof(name), "%.*s", (int)strcspn(at, " "), at);
-                all = has_caught_up_once(s, name);
-        }
+        bool all = includes_all_nodes(s, s->caught_up);
         for (size_t i = 0; i < s->config.receiver_count && all; i++)
-                all = has_caught_up_once(s, s->config.receivers[i].name);
+                all = text_has_word(s->caught_up, s->config.receivers[i].name);
         pthread_mutex_unlock(&s->lock);
         return all;
 }
@@ -209,16 +188,11 @@ void mirror_server_stop(struct mirror_server *s, const char *why)
 
 void mirror_server_wait_ms(struct mirror_server *s, int64_t ms)
 {
-        struct timespec until;
+        int64_t until = clock_now_ns(CLOCK_MONOTONIC) + ms * 1000000;
 
-        clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec += ms / 1000;
-        until.tv_nsec += ms % 1000 * 1000000;
-        if (until.tv_nsec >= 1000000000) {
-                until.tv_nsec -= 1000000000;
-                until.tv_sec++;
-        }
-        pthread_cond_timedwait(&s->cond, &s->lock, &until);
+        pthread_cond_clockwait(
+                &s->cond, &s->lock, CLOCK_MONOTONIC,
+                &(struct timespec){.tv_sec = until / 1000000000, .tv_nsec = until % 1000000000});
 }
 
 static struct catch_up_status get_catch_up_status(const struct mirror_server *s, uint64_t version,
@@ -228,7 +202,7 @@ static struct catch_up_status get_catch_up_status(const struct mirror_server *s,
                                      .has_successor = s->successor[0] != '\0',
                                      .any_successor = strcmp(s->successor, MIRROR_ANY_SUCCESSOR) == 0};
         bool any = !is.has_successor || is.any_successor;
-        char have[SERVER_REPLICAS_MAX * 64] = "", name[64];
+        char have[SERVER_REPLICAS_MAX * 64] = "";
         size_t used = 0;
 
         for (size_t i = 0; i < SERVER_REPLICAS_MAX; i++) {
@@ -240,17 +214,13 @@ static struct catch_up_status get_catch_up_status(const struct mirror_server *s,
                         r->position >= version && r->resolved_version >= resolved && r->has_final_reply;
                 is.successor_caught_up |= is_successor && r->position >= version;
                 if (r->position >= version)
-                        used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
+                        used += text_format(have + used, sizeof(have) - used, "%s ", r->node);
                 /* Retries of a file that never arrives do not count as progress. */
                 if (is_successor && (r->attempted_version < version || r->transferring) &&
                     r->active_ms > is.successor_active_ms)
                         is.successor_active_ms = r->active_ms;
         }
-        is.all_caught_up = s->nodes[0] != '\0';
-        for (const char *at = s->nodes; *at && is.all_caught_up; at += strcspn(at, " "), at += *at == ' ') {
-                text_format(name, sizeof(name), "%.*s", (int)strcspn(at, " "), at);
-                is.all_caught_up = text_list_contains(have, name);
-        }
+        is.all_caught_up = includes_all_nodes(s, have);
         return is;
 }
 
@@ -273,10 +243,7 @@ struct catch_up_status mirror_server_wait_for_replicas(struct mirror_server *s, 
 
 uint64_t mirror_server_newest_timeline(struct mirror_server *s)
 {
-        pthread_mutex_lock(&s->lock);
-        uint64_t heard = s->newest_peer_timeline;
-        pthread_mutex_unlock(&s->lock);
-        return heard;
+        return s->newest_peer_timeline;
 }
 
 size_t mirror_server_get_replicas(struct mirror_server *s,

@@ -2,8 +2,7 @@
  * results of the scans from the manifest. Replicas are served only between mirror_server_start() and
  * mirror_server_stop().
  *
- * A "receiver" is a replica outside the
- * cluster. */
+ * A "receiver" is a replica outside the cluster. */
 #pragma once
 
 #include "resource/mirror/fs/tree.h"
@@ -15,6 +14,7 @@
 #define SERVER_REPLICAS_MAX 32
 
 struct mirror_server;
+struct proto_welcome;
 
 /* Maximum number of receivers (replicas outside the cluster). A receiver may fetch files, but the epochs and
  * timelines that it reports are ignored. */
@@ -24,7 +24,7 @@ struct external_receiver {
 };
 
 struct mirror_server_config {
-        const char *manifest_path;
+        const char *manifest_path; /* must outlive the server */
         size_t receiver_count;
         struct external_receiver receivers[SERVER_RECEIVERS_MAX];
         /* the key of the cluster nodes, followed by the key of each entry of `receivers` */
@@ -101,12 +101,9 @@ bool mirror_server_all_caught_up_once(struct mirror_server *s);
 /* Makes the seed of the content hashes available to replicas before the primary's first scan ends, so that a
  * new replica can scan its own files at the same time. */
 void mirror_server_announce_seed(struct mirror_server *s, const uint8_t seed[static HASH_SEED_SIZE]);
-/* Starts accepting replicas for the mirrored directory `t`. `line` is the new timeline, and `floor` is the
- * version at which its first scan ended. `seed` is the seed of the content hashes. `before` is this primary's
- * previous timeline if haven-mirror has merely restarted, and otherwise 0. */
+/* Starts accepting replicas for the mirrored directory `t`, in the timeline that `welcome` describes. */
 void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, const char *epoch,
-                         const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
-                         const struct timelines *history, uint64_t before);
+                         const struct proto_welcome *welcome);
 /* Offers the replicas the changes up to `version`, which must be committed to the manifest. For each file
  * that vanished up to the version `resolved`, the primary must know whether it was moved or deleted (mirror
  * rule M6). */

@@ -12,18 +12,17 @@
 
 struct mirror_server {
         struct mirror_server_config config;
-        char manifest_path[ITEM_PATH_SIZE];
         pthread_mutex_t lock;
         pthread_cond_t cond;
         bool serving;
-        bool has_seed; /* `seed` is valid although `serving` is false */
+        bool has_seed; /* `welcome.seed` is valid although `serving` is false */
         bool draining; /* the primary is stopping, and is waiting for the replicas to catch up */
         char refusal_reason[TREE_ERROR_SIZE]; /* the reason for refusing replicas while `serving` is false */
         const struct mirror_tree *tree;
         char epoch[24];
-        uint8_t seed[HASH_SEED_SIZE];
-        uint64_t timeline, base_version, version, resolved_version, newest_peer_timeline, continued_timeline;
-        struct timelines history;
+        struct proto_welcome welcome;
+        uint64_t version, resolved_version;
+        _Atomic uint64_t newest_peer_timeline;
         struct version_sample { /* ring of recent versions with their times, for computing a replica's lag */
                 uint64_t version;
                 /* when the version was recorded, and the time up to which it includes all changes */
@@ -35,8 +34,8 @@ struct mirror_server {
         char unpublished_reason[PROTO_REASON_SIZE];
         struct best_replica_progress best;
         char nodes[MIRROR_NODE_LIST_SIZE], successor[64];
-        size_t caught_up_count; /* number of replicas that have been up to date in this timeline */
-        char caught_up_names[SERVER_REPLICAS_MAX][64];
+        char caught_up[SERVER_REPLICAS_MAX *
+                       65]; /* the replicas that have been up to date in this timeline */
         struct connected_replica replicas[SERVER_REPLICAS_MAX];
         struct channel *channels[SERVER_REPLICAS_MAX];
         _Atomic uint64_t rate;
@@ -47,7 +46,5 @@ struct mirror_server {
 
 /* Returns the time up to which all local changes have been announced to the replicas. */
 int64_t mirror_server_published_until(const struct mirror_server *s, int64_t now);
-/* Records that the replica `name` has been up to date at least once in this timeline. */
-void mirror_server_record_caught_up(struct mirror_server *s, const char *name);
 /* Waits until `s->cond` is signaled, for at most `ms` milliseconds. Releases the lock while waiting. */
 void mirror_server_wait_ms(struct mirror_server *s, int64_t ms);

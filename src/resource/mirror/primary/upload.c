@@ -19,12 +19,9 @@
 
 static uint64_t get_published_size(struct manifest *m, const char *dir, const char *name)
 {
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
-        if (!manifest_get(m, dir, name, &r))
-                return 0;
-        manifest_row_destroy(&r);
-        return r.item.size;
+        return manifest_get(m, dir, name, &r) ? r.item.size : 0;
 }
 
 /* A file that has at most doubled in size since it was published, like a log, is no upload. Neither is a file
@@ -116,13 +113,10 @@ void upload_save_list(struct scan *l)
 static uint64_t get_prefetch_size(const struct mirror_tree *t, struct manifest *m,
                                   const struct proto_file_request *g)
 {
-        int dir = tree_open_directory(t, g->dir);
+        auto_close int dir = tree_open_directory(t, g->dir);
         struct stat st;
 
-        if (dir < 0)
-                return 0;
-        uint64_t size = tree_stat(t, dir, g->name, &st) == 0 ? (uint64_t)st.st_size : 0;
-        close(dir);
+        uint64_t size = dir >= 0 && tree_stat(t, dir, g->name, &st) == 0 ? (uint64_t)st.st_size : 0;
         return size >= SLOW_FILE_BYTES && get_published_size(m, g->dir, g->name) < size / 4 ? size : 0;
 }
 

@@ -8,18 +8,11 @@
 
 #define BUSY_SCAN_INTERVAL_MS 1000 /* ms between scans of the files that change continuously */
 #define PULL_INTERVAL_MS      200  /* ms between requests to the primary during a periodic scan */
-#define SCAN_PAUSE_FACTOR     10   /* pause after a full scan, as a multiple of the scan's duration */
-/* pause after a full scan, as a multiple of its duration, if the kernel provides change notifications */
-#define SCAN_PAUSE_FACTOR_WITH_EVENTS 500
-/* upper limit in ms for the pause between full scans that results from SCAN_PAUSE_FACTOR_WITH_EVENTS */
-#define SCAN_PAUSE_MAX_MS 1800000
 
 static void schedule_scan(struct mirror_replica *f, int64_t took)
 {
-        int64_t pause = SCAN_PAUSE_FACTOR * took, pause_with_events = SCAN_PAUSE_FACTOR_WITH_EVENTS * took;
+        int64_t pause = mirror_full_scan_pause_ms(took, f->mirror->file_events != NULL);
 
-        if (f->mirror->file_events && pause < SCAN_PAUSE_MAX_MS)
-                pause = pause_with_events < SCAN_PAUSE_MAX_MS ? pause_with_events : SCAN_PAUSE_MAX_MS;
         f->next_full_scan_ms =
                 mirror_now_ms() + (pause > REPLICA_SCAN_INTERVAL_MS ? pause : REPLICA_SCAN_INTERVAL_MS);
 }

@@ -26,6 +26,3 @@ bool exclude_matches_descendant(const struct exclude_patterns *e, const struct m
  * errno. */
 int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,
                            const char *primary);
-/* Reads the primary's `exclude` patterns from the manifest, where exclude_apply_patterns() has stored
- * them. */
-void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES_MAX]);

@@ -323,11 +323,6 @@ static void read_patterns(struct manifest *m, const char *name, char ret[static 
         ret[manifest_get_bytes(m, name, ret, MIRROR_EXCLUDE_BYTES_MAX - 1)] = '\0';
 }
 
-void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES_MAX])
-{
-        read_patterns(m, KEY_PRIMARY_PATTERNS, ret_patterns);
-}
-
 static bool still_excludes(const struct exclude_patterns *e, const char *before)
 {
         return !before[0] || pattern_excludes_superset(e->local, before) ||

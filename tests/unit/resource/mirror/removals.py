@@ -138,7 +138,7 @@ REMOVALS = [
      "        if (!tree_is_available(&l->mirror->tree))\n                return false;\n", "", "program a_deploy_replaces_the_directory"),
     ("M10", "a replica returns to an older timeline", ["replica/connect.c", "primary/connection.c"],
      ["check_stale_primary(f, w.timeline < hello.newest_timeline)",
-     "        else if (!c->external && hello.newest_timeline > s->timeline)\n"],
+     "        else if (!c->external && hello.newest_timeline > s->welcome.timeline)\n"],
      ["check_stale_primary(f, false)", "        else if (false)\n"], "copies an_older_timeline_is_not_followed"),
     ("M11", "a replica applies changes without scanning its own files first", "replica/local_scan.c",
      "                m->fully_scanned = run_full_scan(f);\n", "                m->fully_scanned = true;\n",
