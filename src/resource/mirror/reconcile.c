@@ -345,21 +345,16 @@ static void *run_probe_thread(void *user)
  * own thread, because it blocks while the file system is frozen for a snapshot. */
 static bool is_file_system_working(const struct mirror_tree *t)
 {
-        pthread_t thread;
-
         if (atomic_load(&mirror_main.probe_error))
                 return false;
         if (mirror_now_ms() < mirror_main.probe_at || atomic_exchange(&mirror_main.probing, true))
                 return true;
         mirror_main.probe_at = mirror_now_ms() + PROBE_INTERVAL_MS;
         int fd = fcntl(t->work_fd[WORK_DIR_STAGING], F_DUPFD_CLOEXEC, 0);
-        if (fd != -1 && pthread_create(&thread, NULL, run_probe_thread, (void *)(intptr_t)fd) == 0) {
-                pthread_detach(thread);
-                return true;
+        if (fd == -1 || mirror_start_thread(run_probe_thread, (void *)(intptr_t)fd) < 0) {
+                cleanup_close(&fd);
+                atomic_store(&mirror_main.probing, false);
         }
-        if (fd != -1)
-                close(fd);
-        atomic_store(&mirror_main.probing, false);
         return true;
 }
 

@@ -101,10 +101,9 @@ static bool check_xattr_names(const char *names, ssize_t n, const char *dir, con
 
 static bool check_security_xattrs(int fd, const char *dir, const char *name)
 {
-        char path[ITEM_NAME_SIZE + 32], names[8192];
+        char names[8192];
+        ssize_t n = llistxattr(PATH_FORMAT("/proc/self/fd/%d/%s", fd, name), names, sizeof(names));
 
-        text_format(path, sizeof(path), "/proc/self/fd/%d/%s", fd, name);
-        ssize_t n = llistxattr(path, names, sizeof(names));
         return check_xattr_names(names, n, dir, name);
 }
 

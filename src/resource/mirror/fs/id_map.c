@@ -159,9 +159,7 @@ void id_map_send_item_names(struct id_map *o, struct channel *w, const struct it
 
 static bool send_item_names(void *user, const struct item *is)
 {
-        const struct owner_name_sender *s = user;
-
-        id_map_send_item_names(s->id_map, s->channel, is);
+        id_map_visit_item_ids(is, send_name_of_new_id, user);
         return true;
 }
 

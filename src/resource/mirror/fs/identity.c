@@ -3,6 +3,7 @@
 
 #include "base/instant.h"
 #include "base/text.h"
+#include "resource/mirror/mirror.h"
 
 #include <errno.h>
 #include <grp.h>
@@ -188,13 +189,9 @@ static enum identity_result find_identity(bool by_name, struct identity *i, bool
 {
         struct cached_identity_lookup key = {.by_name = by_name, .identity = *i};
         struct timespec until = deadline_after(LOOKUP_TIMEOUT_S);
-        pthread_t thread;
 
         pthread_mutex_lock(&cache.lock);
-        if (!cache.started && pthread_create(&thread, NULL, run_lookup_thread, NULL) == 0) {
-                pthread_detach(thread);
-                cache.started = true;
-        }
+        cache.started = cache.started || mirror_start_thread(run_lookup_thread, NULL) == 0;
         struct cached_identity_lookup **known = tfind(&key, &cache.index, compare_lookups);
         const struct cached_identity_lookup *q = known ? *known
                                                  : by_name || cache.count < IDENTITY_CACHE_MAX

@@ -73,8 +73,7 @@ static int bind_mount(int dir, bool read_only)
 
         if (fd == -1)
                 return -errno;
-        invert_nodiratime_flag(
-                fd); /* A writable mount inside the read-only one thus has the original flag. */
+        invert_nodiratime_flag(fd); /* A writable mount inside the read-only one gets the original flag. */
         if (mount_setattr(fd, "", AT_EMPTY_PATH, &change, sizeof(change)) == -1 ||
             move_mount(fd, "", dir, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == -1)
                 return -errno;

@@ -159,7 +159,7 @@ static int try_copy_database(struct copy_attempt *a, int64_t waited_ms, struct s
                 error = error ? error
                               : sqlitedb_apply_log(db, job->fd, &(struct sqlitedb_copy){.fd = a->copy_fd});
         }
-        sqlitedb_close(ret_state);
+        cleanup_close(&ret_state->log_fd);
         return error;
 }
 

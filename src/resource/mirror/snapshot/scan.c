@@ -65,22 +65,17 @@ static int read_file_state(int dir_fd, const char *name, int fd, bool is_sqlite,
         if (!is_sqlite)
                 return fstat(fd, &ret_state->file) == -1 ? -errno : 0;
         int error = sqlitedb_read_state(dir_fd, name, fd, ret_state);
-        sqlitedb_close(ret_state);
+        cleanup_close(&ret_state->log_fd);
         return error;
-}
-
-static int open_file(int dir_fd, const char *name)
-{
-        return openat(dir_fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 }
 
 static int read_file_state_by_name(int dir_fd, const char *name, struct sqlitedb *ret_state)
 {
-        auto_close int fd = open_file(dir_fd, name);
+        auto_close int fd = tree_open_entry(dir_fd, name);
 
         *ret_state = (struct sqlitedb){.log_fd = -1};
-        if (fd == -1)
-                return -errno;
+        if (fd < 0)
+                return fd;
         return read_file_state(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
 }
 
@@ -104,11 +99,8 @@ static enum content_result fill_item_from_snapshot(struct read_context *r, const
 
 static struct snapshot_file *find_or_add_snapshot_entry(struct read_context *r)
 {
-        struct snapshot_table *all = r->scan->snapshots;
-        struct snapshot_file *f = snapshots_find(all, r->path);
+        struct snapshot_file *f = snapshots_add(r->scan->snapshots, r->path);
 
-        if (!f && !snapshots_are_full(all))
-                f = snapshots_add(all, r->path);
         if (f) {
                 f->is_sqlite = r->is_sqlite;
                 f->error = r->error;
@@ -199,22 +191,15 @@ static enum content_result handle_snapshot_failure(struct read_context *r)
 static void record_direct_read(struct read_context *r, bool borrow)
 {
         struct snapshot_table *all = r->scan->snapshots;
-        struct snapshot_file *f = snapshots_find(all, r->path);
-
-        if (!borrow) {
-                if (f)
-                        snapshots_remove(all, f);
-                if (r->error && r->error != -EAGAIN)
-                        (void)find_or_add_snapshot_entry(
-                                r); /* The entry remembers the error for the operator. */
-                return;
-        }
-        f = find_or_add_snapshot_entry(r);
-        int fd = f ? fcntl(r->target->fd, F_DUPFD_CLOEXEC, 0) : -1;
+        struct snapshot_file *f = borrow ? find_or_add_snapshot_entry(r) : snapshots_find(all, r->path);
+        int fd = borrow && f ? fcntl(r->target->fd, F_DUPFD_CLOEXEC, 0) : -1;
         struct snapshot *s = fd == -1 ? NULL : snapshot_new(fd);
+
         if (!s) {
                 if (f)
                         snapshots_remove(all, f);
+                if (r->error && r->error != -EAGAIN) /* An entry remembers the error for the operator. */
+                        (void)find_or_add_snapshot_entry(r);
                 return;
         }
         s->size = r->item->size;
@@ -233,24 +218,21 @@ static enum change_pattern classify_change_pattern(struct read_context *r)
 {
         struct scan *l = r->scan;
         struct scan_target *t = r->target;
-        enum change_pattern change = CHANGE_IN_PLACE;
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
         if ((!snapshots_find(l->snapshots, r->path) &&
              snapshots_fetch_failure_age(l->snapshots, r->path) > FETCH_FAILURE_EXPIRY_MS) ||
             ms_since_last_change(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS)
                 return CHANGE_SLOW;
         if (!manifest_get(l->manifest, t->dir, t->name, &old))
-                return change;
-        if (old.item.type != ITEM_FILE || old.inode != t->st.st_ino) {
-                change = CHANGE_REPLACED;
-        } else if (!r->is_sqlite && old.item.size > 0 && old.item.size < (uint64_t)r->state.file.st_size &&
-                   content_starts_with(l, t->dir_fd, t->name, &old.item)) {
-                snapshots_clear_fetch_failure(l->snapshots, r->path);
-                change = CHANGE_SLOW;
-        }
-        manifest_row_destroy(&old);
-        return change;
+                return CHANGE_IN_PLACE;
+        if (old.item.type != ITEM_FILE || old.inode != t->st.st_ino)
+                return CHANGE_REPLACED;
+        if (r->is_sqlite || old.item.size == 0 || old.item.size >= (uint64_t)r->state.file.st_size ||
+            !content_starts_with(l, t->dir_fd, t->name, &old.item))
+                return CHANGE_IN_PLACE;
+        snapshots_clear_fetch_failure(l->snapshots, r->path);
+        return CHANGE_SLOW;
 }
 
 /* Reads an ordinary file, or an SQLite database that had no journal or WAL to apply when the read began. */
@@ -278,18 +260,15 @@ static enum content_result read_file(struct read_context *r)
 static bool should_track_pages(const struct read_context *r)
 {
         struct scan_target *t = r->target;
-        struct manifest_row old;
+        auto_row struct manifest_row old = {0};
 
         if (clock_now_ns(CLOCK_REALTIME) - sqlitedb_mtime(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS * 1000000LL ||
             !page_tracker_is_possible(t->fd, (uint64_t)r->state.file.st_size))
                 return false;
         if (r->state.log_type != SQLITEDB_NO_LOG)
                 return true;
-        if (!manifest_get(r->scan->manifest, t->dir, t->name, &old))
-                return false;
-        bool written = old.inode == t->st.st_ino && old.item.mtime != sqlitedb_mtime(&r->state);
-        manifest_row_destroy(&old);
-        return written;
+        return manifest_get(r->scan->manifest, t->dir, t->name, &old) && old.inode == t->st.st_ino &&
+               old.item.mtime != sqlitedb_mtime(&r->state);
 }
 
 static enum content_result read_database(struct read_context *r, const struct snapshot_file *f)
@@ -330,13 +309,10 @@ static enum content_result read_database(struct read_context *r, const struct sn
  * journal and WAL files. Those that arrived in this way are treated as ordinary files. */
 static bool is_from_primary(struct scan *l, const char *dir, const char *name)
 {
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
-        if (!manifest_get(l->manifest, dir, name, &r))
-                return false;
-        bool received = r.item.type != ITEM_DELETED && r.stamp.timeline != 0;
-        manifest_row_destroy(&r);
-        return received;
+        return manifest_get(l->manifest, dir, name, &r) && r.item.type != ITEM_DELETED &&
+               r.stamp.timeline != 0;
 }
 
 /* On a former primary, merges a leftover journal or WAL into its SQLite database. The resulting single file
@@ -370,7 +346,7 @@ bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir,
 {
         enum sqlitedb_sidecar_type type = sqlitedb_classify_sidecar(dir_fd, name, ret_database);
         struct sqlitedb state;
-        struct manifest_row r;
+        auto_row struct manifest_row r = {0};
 
         if (type != SQLITEDB_UNRELATED && exclude_matches(l->exclude, dir, ret_database, false))
                 return true; /* Sidecar files are excluded together with their database. */
@@ -388,7 +364,6 @@ bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir,
         if (r.item.type == ITEM_FILE && r.ctime != 0 &&
             (read_file_state_by_name(dir_fd, ret_database, &state) < 0 || state.log_type == SQLITEDB_WAL))
                 manifest_update_inode(l->manifest, dir, ret_database, r.inode, 0);
-        manifest_row_destroy(&r);
         return true;
 }
 
@@ -460,15 +435,13 @@ bool snapshot_source_has_changed(struct scan *l, int dir_fd, const char *dir, co
 
 bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manifest_row *r)
 {
-        auto_close int fd = dir_fd >= 0 && r->item.type == ITEM_FILE ? open_file(dir_fd, r->name) : -1;
+        auto_close int fd = r->item.type == ITEM_FILE ? tree_open_entry(dir_fd, r->name) : -1;
         struct snapshot_job job = {
                 .tree = l->tree, .dir = dir_fd, .fd = fd, .name = r->name, .is_sqlite = true};
         struct snapshot *s = NULL;
         struct sqlitedb state;
 
-        if (fd == -1)
-                return false;
-        bool intact = sqlitedb_is_database(dir_fd, r->name, fd) &&
+        bool intact = fd >= 0 && sqlitedb_is_database(dir_fd, r->name, fd) &&
                       read_file_state(dir_fd, r->name, fd, true, &state) == 0 &&
                       state.log_type != SQLITEDB_NO_LOG &&
                       (sqlitedb_mtime(&state) > r->item.mtime ||
@@ -491,7 +464,7 @@ static void free_snapshot_if_unneeded(void *user, struct snapshot_file *f)
         f->used_ms = mirror_now_ms();
         const char *name = item_path_split(f->path, dir);
         auto_close int dir_fd = tree_open_directory(l->tree, dir);
-        int error = dir_fd < 0 ? dir_fd : read_file_state_by_name(dir_fd, name, &state);
+        int error = read_file_state_by_name(dir_fd, name, &state);
         bool gone = error == -ENOENT || error == -ENOTDIR || error == -ELOOP ||
                     (!error && !S_ISREG(state.file.st_mode));
         bool same = !error && f->current && !f->read_failed && is_source_unchanged(f, &state);
@@ -517,18 +490,18 @@ void snapshot_free_unneeded(struct scan *l)
         snapshots_for_each(l->snapshots, free_snapshot_if_unneeded, l);
 }
 
-static void mark_for_rescan(void *user, struct snapshot_file *f)
+static void discard_snapshot(void *user, struct snapshot_file *f)
 {
         struct scan *l = user;
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(f->path, dir);
 
         path_set_add_name(&l->rescan_paths, dir, name);
+        snapshots_remove(l->snapshots, f);
 }
 
 void snapshot_discard_all(struct scan *l)
 {
-        snapshots_for_each(l->snapshots, mark_for_rescan, l);
-        snapshots_clear(l->snapshots);
+        snapshots_for_each(l->snapshots, discard_snapshot, l);
         busy_files_end_cooldowns(l->busy_files);
 }

@@ -75,18 +75,11 @@ struct snapshot_table *snapshots_new(void)
         return s;
 }
 
-void snapshots_clear(struct snapshot_table *s)
+void snapshots_free(struct snapshot_table *s)
 {
         for (size_t i = 0; i < SNAPSHOT_BUCKETS; i++)
                 while (s->bucket[i])
                         snapshots_remove(s, s->bucket[i]);
-}
-
-void snapshots_free(struct snapshot_table *s)
-{
-        if (!s)
-                return;
-        snapshots_clear(s);
         pthread_mutex_destroy(&s->lock);
         free(s);
 }
@@ -111,8 +104,10 @@ struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path)
         struct snapshot_file **at = find_entry(s, path);
         size_t size = strlen(path) + 1;
         struct snapshot_file *f = *at;
+        struct rlimit files;
 
-        if (f)
+        /* An entry has at most two descriptors, and snapshots may use half of the process's limit. */
+        if (f || (getrlimit(RLIMIT_NOFILE, &files) == 0 && s->count > files.rlim_cur / 4))
                 return f;
         f = calloc(1, sizeof(*f) + size);
         if (!f)
@@ -185,15 +180,6 @@ void snapshots_raise_fd_limit(void)
                 return;
         files.rlim_cur = files.rlim_max < DESIRED_FD_LIMIT ? files.rlim_max : DESIRED_FD_LIMIT;
         (void)setrlimit(RLIMIT_NOFILE, &files);
-}
-
-/* An entry has at most two descriptors, and snapshots may use half of the process's limit. The table is
- * therefore full at a quarter of the limit. */
-bool snapshots_are_full(const struct snapshot_table *s)
-{
-        struct rlimit files;
-
-        return getrlimit(RLIMIT_NOFILE, &files) == 0 && s->count > files.rlim_cur / 4;
 }
 
 int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path)

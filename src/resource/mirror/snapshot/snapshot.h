@@ -75,7 +75,6 @@ struct snapshot_file {
 /* Returns an empty table, or NULL if out of memory. */
 struct snapshot_table *snapshots_new(void);
 void snapshots_free(struct snapshot_table *s);
-void snapshots_clear(struct snapshot_table *s);
 
 /* Creates a snapshot with one reference. Takes ownership of `fd`, even when it returns NULL for lack of
  * memory. */
@@ -83,7 +82,7 @@ struct snapshot *snapshot_new(int fd);
 void snapshot_release(struct snapshot *snapshot);
 
 struct snapshot_file *snapshots_find(struct snapshot_table *s, const char *path);
-/* Finds or adds the entry. Returns NULL if out of memory. */
+/* Finds or adds the entry. Returns NULL if memory or file descriptors are short. */
 struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path);
 void snapshots_remove(struct snapshot_table *s, struct snapshot_file *f);
 /* Makes `snapshot` the one that is sent to replicas, and takes over the caller's reference. NULL means that
@@ -97,9 +96,6 @@ void snapshots_for_each(struct snapshot_table *s, void (*visit)(void *user, stru
                         void *user);
 /* Raises the process's limit of open files, because each snapshot needs a descriptor. */
 void snapshots_raise_fd_limit(void);
-/* Returns true if no more files can get snapshots, because snapshots may use only half of the process's file
- * descriptors. */
-bool snapshots_are_full(const struct snapshot_table *s);
 /* Returns the ms since a replica last failed to fetch the file because it had changed again, or INT64_MAX if
  * that never happened. */
 int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path);

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/io.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/fs/sparse.h"
@@ -61,13 +62,10 @@ static int open_regular(int dir, const char *name, int mode, struct stat *ret_st
                 return -errno;
         if (!S_ISREG(ret_stat->st_mode))
                 return -ENOENT;
-        int fd = openat(dir, name, mode | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        auto_close int fd = openat(dir, name, mode | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         if (fd == -1)
                 return -errno;
-        if (fstat(fd, ret_stat) == 0 && S_ISREG(ret_stat->st_mode))
-                return fd;
-        close(fd);
-        return -ENOENT;
+        return fstat(fd, ret_stat) == 0 && S_ISREG(ret_stat->st_mode) ? take_fd(&fd) : -ENOENT;
 }
 
 bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME_SIZE])
@@ -302,11 +300,9 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
         if (fstat(fd, &st) == -1 || st.st_size % PAGE_SIZE_MIN != 0)
                 return false;
         for (size_t sidecar = SIDECAR_JOURNAL; sidecar <= SIDECAR_WAL; sidecar++) {
-                int own = open_journal_or_wal(dir, name, sidecar, &log, header);
-                if (own < 0)
-                        continue;
-                close(own);
-                return log.st_uid == st.st_uid;
+                auto_close int own = open_journal_or_wal(dir, name, sidecar, &log, header);
+                if (own >= 0)
+                        return log.st_uid == st.st_uid;
         }
         return false;
 }
@@ -381,13 +377,6 @@ int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_
         db->log_file = (struct stat){0};
         db->committing = is_committing(dir, name, fd, &db->file, &journal);
         return log == -ENOENT ? 0 : log;
-}
-
-void sqlitedb_close(struct sqlitedb *db)
-{
-        if (db->log_fd != -1)
-                close(db->log_fd);
-        db->log_fd = -1;
 }
 
 /* SQLite restarts or removes the log before it writes any database page that the log does not cover, so an
@@ -490,21 +479,15 @@ enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
                                                      char ret_database[static ITEM_NAME_SIZE])
 {
         const char *suffix = strrchr(name, '-');
-        size_t sidecar = 0;
+        int sidecar = suffix ? text_index(suffix, sqlitedb_suffixes, SQLITEDB_SIDECAR_COUNT) : -1;
         struct stat st;
 
-        if (!suffix || suffix == name)
-                return SQLITEDB_UNRELATED;
-        while (sidecar < SQLITEDB_SIDECAR_COUNT && strcmp(suffix, sqlitedb_suffixes[sidecar]) != 0)
-                sidecar++;
-        if (sidecar == SQLITEDB_SIDECAR_COUNT)
+        if (sidecar < 0 || suffix == name)
                 return SQLITEDB_UNRELATED;
         text_format(ret_database, ITEM_NAME_SIZE, "%.*s", (int)(suffix - name), name);
         auto_close int fd = open_regular(dir, ret_database, O_RDONLY, &st);
-        if (fd < 0)
-                return SQLITEDB_UNRELATED;
-        bool is_database = sqlitedb_is_database(dir, ret_database, fd);
-        return is_database ? classify_sidecar_file(dir, name, sidecar) : SQLITEDB_UNRELATED;
+        bool is_database = fd >= 0 && sqlitedb_is_database(dir, ret_database, fd);
+        return is_database ? classify_sidecar_file(dir, name, (size_t)sidecar) : SQLITEDB_UNRELATED;
 }
 
 /* --- Recovery --- */
@@ -530,20 +513,8 @@ static bool merge_log_into_database(int dir, const char *name, int fd)
                        sqlitedb_apply_log(&db, fd, &(struct sqlitedb_copy){.fd = fd}) == 0 &&
                        apply_file_mtime(fd, sqlitedb_mtime(&db)) == 0 && fsync(fd) == 0 &&
                        remove_sidecar(dir, name, db.log_type == SQLITEDB_WAL ? SIDECAR_WAL : SIDECAR_JOURNAL);
-        sqlitedb_close(&db);
+        cleanup_close(&db.log_fd);
         return done;
-}
-
-static bool recover_locked_database(int dir, const char *name, int fd)
-{
-        bool done = true;
-
-        /* A database can have both a journal and a WAL. */
-        for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++)
-                done = merge_log_into_database(dir, name, fd);
-        for (size_t i = 0; done && i < SQLITEDB_SIDECAR_COUNT; i++)
-                done = remove_sidecar(dir, name, i);
-        return done && fsync(dir) == 0;
 }
 
 bool sqlitedb_recover(int dir, const char *name)
@@ -553,17 +524,15 @@ bool sqlitedb_recover(int dir, const char *name)
                              .l_start = LOCK_RANGE_START,
                              .l_len = LOCK_RANGE_SIZE};
         struct stat st;
-        int fd = open_regular(dir, name, O_RDONLY, &st);
+        auto_close int reader = open_regular(dir, name, O_RDONLY, &st);
+        auto_close int fd =
+                reader < 0 || content_has_writer(reader) ? -1 : open_regular(dir, name, O_RDWR, &st);
+        bool done = fd >= 0 && sqlitedb_is_database(dir, name, fd) && fcntl(fd, F_OFD_SETLK, &lock) == 0;
 
-        if (fd < 0)
-                return false;
-        bool unused = !content_has_writer(fd);
-        close(fd);
-        fd = unused ? open_regular(dir, name, O_RDWR, &st) : -1;
-        if (fd < 0)
-                return false;
-        bool done = sqlitedb_is_database(dir, name, fd) && fcntl(fd, F_OFD_SETLK, &lock) == 0 &&
-                    recover_locked_database(dir, name, fd);
-        close(fd);
-        return done;
+        /* A database can have both a journal and a WAL. */
+        for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++)
+                done = merge_log_into_database(dir, name, fd);
+        for (size_t i = 0; done && i < SQLITEDB_SIDECAR_COUNT; i++)
+                done = remove_sidecar(dir, name, i);
+        return done && fsync(dir) == 0;
 }

@@ -94,10 +94,8 @@ int sqlitedb_read_journal(int fd, const uint8_t *header, sqlitedb_page_fn *visit
  * cannot be read. */
 bool sqlitedb_has_log(int dir, const char *database, size_t suffix);
 
-/* Examines the database without locking it. Returns 0 or a negative errno; sqlitedb_close() is needed in both
- * cases. */
+/* Examines the database without locking it. Returns 0 or a negative errno; the caller closes `log_fd`. */
 int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_db);
-void sqlitedb_close(struct sqlitedb *db);
 /* Returns true if the log of `db` covers all writes to the database `fd` since sqlitedb_read_state(). */
 bool sqlitedb_is_current(const struct sqlitedb *db, int fd);
 /* Returns true if the database's WAL still contains the commit `at`. */

@@ -210,7 +210,7 @@ REMOVALS = [
     ("M24", "a database without a journal is published during a commit", "snapshot/sqlitedb.c",
      "is_committing(dir, name, fd, &db->file, &journal)", "false", "snapshot a_transaction_without_a_journal_counts_as_lag"),
     ("M24", "the sidecar files of a database are published", "snapshot/sqlitedb.c",
-     "is_database ? classify_sidecar_file(dir, name, sidecar)", "false ? classify_sidecar_file(dir, name, sidecar)",
+     "is_database ? classify_sidecar_file(", "false ? classify_sidecar_file(",
      "snapshot commits_in_the_wal_arrive_in_the_database"),
     ("M24", "any file with the name of a sidecar file is skipped", "snapshot/sqlitedb.c",
      "classify_sidecar_content(fd, sidecar, st.st_size)", "SQLITEDB_SIDECAR",
