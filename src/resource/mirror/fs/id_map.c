@@ -163,15 +163,16 @@ static bool send_item_names(void *user, const struct item *is)
         return true;
 }
 
-void id_map_send_changes(struct id_map *o, struct channel *w, struct manifest *m)
+void id_map_send_changes(struct id_map *o, struct channel *w, struct manifest *m, bool idle)
 {
         uint64_t generation = identity_generation();
 
         for (struct id_mapping *owner = o->first; owner && generation != o->generation; owner = owner->next)
                 send_owner_name_if_changed(o, w, owner, false);
         o->generation = generation;
-        if (!o->loaded)
-                manifest_for_each_owner(m, send_item_names, &(struct owner_name_sender){o, w});
+        if (o->loaded || (!idle && !o->by_name))
+                return;
+        manifest_for_each_owner(m, send_item_names, &(struct owner_name_sender){o, w});
         o->loaded = true;
 }
 

@@ -18,8 +18,7 @@ struct id_map {
         /* a user or group lookup that is needed to translate IDs has failed, so the replication connection
          * must be closed */
         bool unresolved;
-        /* the names of all existing file owners, which come with the primary's first reply, have been sent or
-         * applied */
+        /* the names of all existing file owners have been sent or applied */
         bool loaded;
         bool changed;          /* on a replica: an ID has changed since the last id_map_refresh() */
         bool lookup_timed_out; /* the last lookup of id_map_reverse_lookup() has timed out */
@@ -40,8 +39,9 @@ typedef uint32_t id_map_fn(void *user, bool is_group, uint32_t id);
 void id_map_visit_item_ids(const struct item *is, id_map_fn *fn, void *user);
 
 /* On the primary: sends the user and group names that are new or have changed. To be called in a transaction,
- * before the entries of each reply. */
-void id_map_send_changes(struct id_map *o, struct channel *w, struct manifest *m);
+ * before the entries of each reply. Finding the owners of all files takes long, and so waits for an `idle` reply
+ * unless the replica translates IDs. */
+void id_map_send_changes(struct id_map *o, struct channel *w, struct manifest *m, bool idle);
 /* On the primary: sends the names of the item's user and group IDs that have not been sent yet. To be called
  * before the item is sent. */
 void id_map_send_item_names(struct id_map *o, struct channel *w, const struct item *is);

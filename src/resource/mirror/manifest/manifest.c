@@ -151,6 +151,7 @@ static int create_schema(struct manifest *m)
         snprintf(sql, sizeof(sql), "PRAGMA user_version = %d", SCHEMA_VERSION);
         execute_sql(m, sql);
         execute_sql(m, schema_sql);
+        execute_sql(m, "DELETE FROM thing WHERE name = 'digest'");
         return execute_sql(m, temp_schema_sql);
 }
 
@@ -162,9 +163,9 @@ void manifest_configure_sqlite(void)
 
 /* The SQL aggregate digest() is the exclusive or of one hash per row. Nodes compare their digests, so
  * the result must not depend on the release or on the byte order. */
-static void add_row_to_digest(sqlite3_context *context, int count, sqlite3_value **column)
+static uint64_t hash_row(int count, sqlite3_value **column)
 {
-        uint64_t *digest = sqlite3_aggregate_context(context, sizeof(*digest)), hash = 0;
+        uint64_t hash = 0;
 
         for (int i = 0; i < count; i++)
                 if (sqlite3_value_type(column[i]) == SQLITE_INTEGER) {
@@ -174,8 +175,15 @@ static void add_row_to_digest(sqlite3_context *context, int count, sqlite3_value
                         const void *bytes = sqlite3_value_blob(column[i]);
                         hash = XXH3_64bits_withSeed(bytes, (size_t)sqlite3_value_bytes(column[i]), hash);
                 }
+        return hash;
+}
+
+static void add_row_to_digest(sqlite3_context *context, int count, sqlite3_value **column)
+{
+        uint64_t *digest = sqlite3_aggregate_context(context, sizeof(*digest));
+
         if (digest)
-                *digest ^= hash;
+                *digest ^= hash_row(count, column);
         else
                 sqlite3_result_error_nomem(context);
 }
@@ -187,11 +195,41 @@ static void return_digest(sqlite3_context *context)
         sqlite3_result_int64(context, digest ? *digest : 0);
 }
 
+/* The SQL function toggle(DIGEST, COLUMN...) adds a row to a digest, or removes it again. */
+static void toggle_row(sqlite3_context *context, int count, sqlite3_value **value)
+{
+        sqlite3_result_int64(context,
+                             sqlite3_value_int64(value[0]) ^ (int64_t)hash_row(count - 1, value + 1));
+}
+
+#define TOGGLE(r)                                                                                            \
+        "UPDATE thing SET value = toggle(value, " r ".dir, " r ".name, " r ".kind, " r ".mode, " r           \
+        ".uid, " r ".gid, " r ".size, " r ".mtime, " r ".shared, " r ".hash, " r ".extra, " r ".line, " r    \
+        ".version) WHERE name = 'digest' AND " r ".kind <> 0;"
+
+/* The triggers are temporary, because earlier releases lack toggle(). A stored digest is therefore deleted when
+ * the manifest is opened. Without recursive_triggers, REPLACE would not report the row that it deletes. */
+void manifest_track_digest(struct manifest *m)
+{
+        if (m->has_digest_triggers || manifest_is_empty(m)) /* A first copy is faster without triggers. */
+                return;
+        manifest_begin(m);
+        execute_sql(m, "PRAGMA recursive_triggers = ON");
+        execute_sql(m, "REPLACE INTO thing VALUES('digest', " DIGEST_OF_ALL ")");
+        execute_sql(m, "CREATE TEMP TRIGGER added AFTER INSERT ON main.entry BEGIN " TOGGLE("new") "END");
+        execute_sql(m, "CREATE TEMP TRIGGER removed AFTER DELETE ON main.entry BEGIN " TOGGLE("old") "END");
+        execute_sql(m, "CREATE TEMP TRIGGER changed AFTER UPDATE OF dir, name, " ITEM_COLUMNS
+                       ", line, version ON main.entry BEGIN " TOGGLE("old") TOGGLE("new") "END");
+        m->has_digest_triggers = manifest_commit(m) == 0;
+}
+
 static int open_database(struct manifest *m, const char *path, bool write)
 {
         int flags = write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE;
 
         if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK ||
+            sqlite3_create_function(m->db, "toggle", -1, SQLITE_UTF8, NULL, toggle_row, NULL, NULL) !=
+                    SQLITE_OK ||
             sqlite3_create_function(m->db, "digest", -1, SQLITE_UTF8, NULL, NULL, add_row_to_digest,
                                     return_digest) != SQLITE_OK) {
                 record_sqlite_error(m, path);
@@ -343,7 +381,8 @@ void manifest_check_integrity(struct manifest *m)
 static size_t read_named_values(struct manifest *m, struct named_value to[static NAMED_VALUES_MAX])
 {
         sqlite3_stmt *s = NULL;
-        int code = sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing", -1, &s, NULL);
+        int code = sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing WHERE name <> 'digest'", -1, &s,
+                                      NULL);
         bool copied = code == SQLITE_OK;
         size_t count = 0;
 

@@ -154,6 +154,9 @@ void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, con
 uint64_t manifest_count_files(struct manifest *m);
 /* Returns a digest of the paths, items and stamps of all existing entries (mirror rule M39). */
 uint64_t manifest_compute_digest(struct manifest *m);
+/* Keeps the digest current from now on, so that no connection has to read all entries for it. This lasts until
+ * the manifest is rebuilt or opened for writing again. Must be called outside of a transaction. */
+void manifest_track_digest(struct manifest *m);
 
 /* Assigns the timeline and version `s` to every entry whose own version is not part of the history `l`, such
  * as a local change. */

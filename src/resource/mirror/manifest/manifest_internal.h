@@ -7,6 +7,8 @@
 #include <sqlite3.h>
 
 #define ITEM_COLUMNS         "kind, mode, uid, gid, size, mtime, shared, hash, extra"
+#define DIGEST               "digest(dir, name, " ITEM_COLUMNS ", line, version)"
+#define DIGEST_OF_ALL        "(SELECT " DIGEST " FROM entry WHERE kind <> 0)"
 #define MANIFEST_QUERY_SLOTS 251 /* must exceed the number of SQL statements in the source */
 
 struct manifest {
@@ -18,7 +20,7 @@ struct manifest {
         } query[MANIFEST_QUERY_SLOTS]; /* the prepared statements, found by the address of their text */
         int error;                     /* the first error, as a negative errno */
         int logged_error;              /* the error that was logged last; reset by a successful commit */
-        bool in_transaction;
+        bool in_transaction, has_digest_triggers;
 };
 
 struct sql_value {

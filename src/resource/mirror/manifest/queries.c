@@ -11,7 +11,6 @@
 #define COLUMN_AFTER_ITEM 11 /* index of the first column after `dir`, `name` and ITEM_COLUMNS */
 #define ENTRY_COLUMNS     "dir, name, " ITEM_COLUMNS ", inode, ctime, line, version, born, first, missing"
 #define QUEUE_COLUMNS     "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
-#define DIGEST            "digest(dir, name, " ITEM_COLUMNS ", line, version)"
 #define SELECT_ENTRY      "SELECT " ENTRY_COLUMNS " FROM entry "
 #define SELECT_QUEUE      "SELECT " QUEUE_COLUMNS " FROM wanted WHERE part = ? AND state = ? "
 #define SELECT_REUSABLE   "SELECT dir, name, hash, size, shared, deleted FROM reusable "
@@ -332,7 +331,7 @@ void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, con
 
 uint64_t manifest_compute_digest(struct manifest *m)
 {
-        return EXEC(m, "SELECT " DIGEST " FROM entry WHERE kind <> 0");
+        return EXEC(m, "SELECT coalesce((SELECT value FROM thing WHERE name = 'digest'), " DIGEST_OF_ALL ")");
 }
 
 /* Each statement covers the versions between the end of one timeline of the history and the next timeline. */

@@ -530,7 +530,9 @@ static int send_changes(struct connection *c, const struct proto_changes_request
          * them already. */
         c->inline_budget = changes_end.full_listing ? 0 : a->inline_budget;
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
-                id_map_send_changes(&c->id_map, c->channel, c->manifest);
+                id_map_send_changes(&c->id_map, c->channel, c->manifest,
+                                    changes_end.version == a->after_version &&
+                                            a->position == a->after_version);
         if (changes_end.full_listing)
                 send_listing(c, a->resume_from, &changes_end);
         else

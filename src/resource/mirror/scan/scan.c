@@ -632,5 +632,7 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
         l->attributes_reviewed |= whole;
         if (first)
                 manifest_set_bulk_load(l->manifest, false);
+        if (whole)
+                manifest_track_digest(l->manifest);
         return whole;
 }

@@ -1,6 +1,8 @@
 /* After a promotion or a restart, replication resumes without a full scan or a full listing (mirror rules M38, M39). */
 #include "scene.h"
 
+#include "resource/mirror/manifest/manifest_internal.h"
+
 #include <unistd.h>
 
 static void promote_without_scan(void)
@@ -76,6 +78,36 @@ static void after_a_restart_only_files_pass_the_full_scan(void **state)
         assert_int_equal(p.node[1].follow.caught_up_ms, caught_up_ms);
         play_level(&p);
         sh(1, "test -e current/z; test ! -e b");
+}
+
+static int count_step(void *steps)
+{
+        ++*(int *)steps;
+        return 0;
+}
+
+static void the_digest_follows_the_changes_without_reading_the_entries(void **state)
+{
+        sh(0, "touch $(seq 50); ln a/x link");
+        play_level(&p);
+        promote_without_scan();
+        sh(1, "rm 1; mv b c; echo more >>link; chmod 600 2");
+        play_level(&p);
+        for (int i = 0; i < NODES; i++) {
+                struct manifest *m = p.node[i].m.manifest;
+                uint64_t tracked = manifest_compute_digest(m);
+                int steps = 0;
+
+                sqlite3_progress_handler(m->db, 1, count_step, &steps);
+                assert_int_equal(manifest_compute_digest(m), tracked);
+                assert_in_range(steps, 1, 49);
+                /* An earlier release leaves an outdated value. */
+                assert_int_equal(sqlite3_exec(m->db, "UPDATE thing SET value = 1 WHERE name = 'digest'", NULL,
+                                              NULL, NULL),
+                                 SQLITE_OK);
+                play_crash(&p, i);
+                assert_int_equal(manifest_compute_digest(p.node[i].m.manifest), tracked);
+        }
 }
 
 static void restart_replica_after(const char *local_command)
@@ -155,6 +187,7 @@ int main(int argc, char **argv)
                 TEST(the_digest_reveals_a_missed_deletion),
                 TEST(an_unnoticed_write_before_the_promotion_is_a_loss),
                 TEST(after_a_restart_only_files_pass_the_full_scan),
+                TEST(the_digest_follows_the_changes_without_reading_the_entries),
                 TEST(a_restarted_replica_replicates_before_its_full_scan),
                 TEST(a_replica_that_is_promoted_before_its_full_scan_scans_first),
                 TEST(the_digest_and_its_messages_keep_their_format),
