@@ -141,8 +141,8 @@ it is not running. *haven status* reports offline replicas, and files that are b
 Before a node stops using the volume, as in standby or at shutdown, it waits until the other replicas are online and healed. The wait is
 limited to two thirds of *stop-timeout*, after which *haven events* names the replicas that were not ready.
 
-To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and *systemctl
-enable --now havend*. The node is refilled automatically if its *brick* is empty and a majority of the other nodes still list it in the
+To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *systemctl enable --now havend*, but
+not *haven init*. The node is refilled automatically if its *brick* is empty and a majority of the other nodes still list it in the
 volume. Otherwise, *haven events* on that node explains what to do.
 
 If you replaced only the disk of a *brick*, haven cannot know whether the right disk is mounted. Mount it, and run these commands with that
