@@ -366,8 +366,8 @@ bool primary_scan_full(struct mirror_primary *l)
         if (!l->serving && l->full_scan_duration_ms > each)
                 l->full_scan_duration_ms = each;
         /* After a read error, use the shorter pause, because only a full scan clears the error. */
-        int64_t pause =
-                mirror_full_scan_pause_ms(l->full_scan_duration_ms, m->file_events && !l->scan.errors);
+        int64_t pause = mirror_full_scan_pause_ms(l->full_scan_duration_ms,
+                                                  m->file_events && whole && !l->scan.errors);
         int64_t minimum = !whole           ? BUSY_SCAN_INTERVAL_MS
                           : m->file_events ? FULL_SCAN_INTERVAL_MS
                                            : POLL_SCAN_INTERVAL_MS;

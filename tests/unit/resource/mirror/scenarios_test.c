@@ -232,7 +232,8 @@ static bool full_scan_recurs_after(int64_t interval_ms, bool is_complete)
         int64_t began = mirror_now_ms();
 
         assert_int_equal(primary_scan_full(l), is_complete);
-        int64_t ended = l->next_full_scan_ms - MAX(interval_ms, MIN(500 * l->full_scan_duration_ms, 1800000));
+        int64_t pause = MIN((is_complete ? 500 : 10) * l->full_scan_duration_ms, 1800000);
+        int64_t ended = l->next_full_scan_ms - MAX(interval_ms, pause);
         return ended >= began + l->full_scan_duration_ms && ended <= mirror_now_ms();
 }
 
