@@ -78,16 +78,13 @@ static int parse_attributes(const struct config_setting *setting, const struct s
         char ***list = SETTING_FIELD(char **, setting, to);
         struct attribute_condition c;
 
-        if (!parse_condition(text, &c) || c.accepted_results != COMPARE_EQUAL) {
-                text_format(why, size,
-                            "is not a valid attribute; write NAME=VALUE, for example \"site=east\"");
-                return -EINVAL;
-        }
-        if (find_attribute_value(*list, &c)) {
-                text_format(why, size, "sets the attribute %.*s a second time; remove one of the values",
-                            (int)c.length, c.name);
-                return -EINVAL;
-        }
+        if (!parse_condition(text, &c) || c.accepted_results != COMPARE_EQUAL)
+                return value_reject(why, size,
+                                    "is not a valid attribute; write NAME=VALUE, for example \"site=east\"");
+        if (find_attribute_value(*list, &c))
+                return value_reject(why, size,
+                                    "sets the attribute %.*s a second time; remove one of the values",
+                                    (int)c.length, c.name);
         return config_list_add(list, text, ATTRIBUTES_MAX, why, size);
 }
 
@@ -99,31 +96,25 @@ static int parse_condition_setting(const struct config_setting *setting, const s
         struct attribute_condition c;
         bool known = false;
 
-        if (!parse_condition(text, &c)) {
-                text_format(
+        if (!parse_condition(text, &c))
+                return value_reject(
                         why, size,
                         "is not a valid condition; write it without spaces, for example \"site=east\", \"site!=east\" or \"memory>=16\"");
-                return -EINVAL;
-        }
         for (size_t i = 0; i < to->config->node_count; i++) {
                 const char *value = find_attribute_value(to->config->node[i].attributes, &c);
                 double number;
-                if (value && c.numeric && !parse_number(value, &number)) {
-                        text_format(
+                if (value && c.numeric && !parse_number(value, &number))
+                        return value_reject(
                                 why, size,
                                 "compares numbers, but the attribute %.*s of node %s is not a number; give the attribute a numeric value, or compare with = or !=",
                                 (int)c.length, c.name, to->config->node[i].name);
-                        return -EINVAL;
-                }
                 known |= value != NULL;
         }
-        if (!known) {
-                text_format(
+        if (!known)
+                return value_reject(
                         why, size,
                         "refers to the attribute %.*s, which no node has; add it to the nodes' 'attributes' setting",
                         (int)c.length, c.name);
-                return -EINVAL;
-        }
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, ATTRIBUTES_MAX, why, size);
 }
 

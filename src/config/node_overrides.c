@@ -67,18 +67,14 @@ static int parse_interface_mapping(const struct config_setting *setting, const s
         if (own)
                 *own++ = '\0';
         if (!own || !name[0] || !own[0] || strchr(own, '=') || validate_interface_name(name, why, size) < 0 ||
-            validate_interface_name(own, why, size) < 0) {
-                text_format(
+            validate_interface_name(own, why, size) < 0)
+                return value_reject(
                         why, size,
                         "is not a pair of interface names; write the name that the configuration uses and "
                         "then the name on this node, as in \"eth0=ens18\"");
-                return -EINVAL;
-        }
-        if (find_pair_value(*list, name)) {
-                text_format(why, size, "gives the interface %s a second name; remove one of the values",
-                            name);
-                return -EINVAL;
-        }
+        if (find_pair_value(*list, name))
+                return value_reject(why, size,
+                                    "gives the interface %s a second name; remove one of the values", name);
         return config_list_add(list, text, INTERFACES_MAX, why, size);
 }
 
@@ -88,17 +84,14 @@ const struct value_type value_type_interface_names = {"pairs of interface names"
 static int parse_interface_pattern(const struct config_setting *setting, const struct setting_target *to,
                                    const char *text, char *why, size_t size)
 {
-        if (strpbrk(text, "/: \t")) {
-                text_format(why, size,
-                            "is not a pattern for interface names; it cannot contain '/', ':' or spaces");
-                return -EINVAL;
-        }
-        if (fnmatch(text, "lo", 0) == 0) {
-                text_format(
+        if (strpbrk(text, "/: \t"))
+                return value_reject(
+                        why, size,
+                        "is not a pattern for interface names; it cannot contain '/', ':' or spaces");
+        if (fnmatch(text, "lo", 0) == 0)
+                return value_reject(
                         why, size,
                         "matches lo, which always requires the filter; use a narrower pattern such as \"tap*\", or set 'gate = off'");
-                return -EINVAL;
-        }
         return value_type_string_list.parse(setting, to, text, why, size);
 }
 

@@ -2,6 +2,7 @@
  * use the settings table. */
 #include "config/witness_config.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/parser.h"
 
@@ -21,14 +22,10 @@ static const char *require_single_value(struct config_tree *t, const struct conf
 static void parse_port(struct config_tree *t, const struct config_entry *e, struct witness_config *c)
 {
         const char *text = require_single_value(t, e);
-        long port = text && text[0] != '0' && text[strspn(text, "0123456789")] == '\0'
-                            ? strtol(text, NULL, 10)
-                            : 0;
 
-        if (text && (port < 1 || port > 65535))
+        if (text && (text[0] == '0' || !number_parse_u16(text, &c->port)))
                 config_error(t, e->place, "port: '%s' is not a valid port; use a number from 1 to 65535",
                              text);
-        c->port = (uint16_t)port;
 }
 
 static void parse_addresses(struct config_tree *t, const struct config_entry *e, struct witness_config *c)

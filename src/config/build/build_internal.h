@@ -9,6 +9,8 @@
  * "tcp"; `kind` may be NULL. */
 void config_build_settings(struct config_tree *t, const struct config_entry *section, const char *name,
                            const char *kind, const struct setting_target *to);
+/* Returns the row of the settings table, or NULL. */
+const struct config_setting *config_find_setting(const char *section, const char *kind, const char *name);
 /* Copies the section's title to `name` and validates it. An invalid name is stored too, so that references to
  * it cause no further errors. */
 void config_parse_section_name(struct config_tree *t, const struct config_entry *e, char *name, size_t size);

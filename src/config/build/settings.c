@@ -78,7 +78,7 @@ static void store_default(const struct config_setting *setting, const struct set
         assert(!error); /* A failure means that a default in the schema is invalid. */
 }
 
-static const struct config_setting *find_setting(const char *section, const char *kind, const char *name)
+const struct config_setting *config_find_setting(const char *section, const char *kind, const char *name)
 {
         const struct config_setting *setting;
 
@@ -214,7 +214,7 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
                         continue;
                 bool is_parameter = !e->is_section && section_takes_parameters(name) &&
                                     config_ocf_is_parameter_name(e->keyword);
-                setting = find_setting(name, kind, e->keyword);
+                setting = config_find_setting(name, kind, e->keyword);
                 if (!is_parameter && (e->is_section || !setting))
                         config_report_unknown_entry(t, section, name, kind, e);
                 else if (config_entry_find(section, e->keyword) != e && !(setting && setting->repeatable))

@@ -46,16 +46,6 @@ static char *expand_placeholders(const char *text, const char *host, const char 
         return expand_port_placeholder(result, port);
 }
 
-static const struct config_setting *find_check_setting(const char *kind, const char *name)
-{
-        const struct config_setting *setting;
-
-        for (size_t i = 0; (setting = schema_next_setting("check", kind, &i));)
-                if (strcmp(setting->name, name) == 0)
-                        return setting;
-        return NULL;
-}
-
 /* Returns true if the setting `setting` is missing from the section `check` and must be set to the monitored
  * host.
  *
@@ -98,7 +88,8 @@ struct config_entry *config_clone_check_for_host(const struct config_entry *chec
         copy->is_section = true;
         for (size_t i = 0; i < check->child_count; i++) {
                 const struct config_entry *from = check->child[i];
-                const struct config_setting *known = find_check_setting(check->title, from->keyword);
+                const struct config_setting *known =
+                        config_find_setting("check", check->title, from->keyword);
                 if (known && known->defaults_to_host && known->is_list && from->value_count == 0)
                         continue;
                 struct config_entry *to = config_entry_new(from->keyword, from->title, from->place);

@@ -19,28 +19,21 @@ static int parse_file_path(const struct config_setting *setting, const struct se
 {
         if (text[0] == '/')
                 return value_type_string.parse(setting, to, text, why, size);
-        text_copy(why, size, "is not an absolute path; start it with '/'");
-        return -EINVAL;
+        return value_reject(why, size, "is not an absolute path; start it with '/'");
 }
 
-static void format_string(const struct config_setting *setting, const struct setting_target *from,
-                          struct value_strings *to)
-{
-        value_type_string.format(setting, from, to);
-}
-
-const struct value_type value_type_provider_file = {"a path", parse_file_path, format_string};
+const struct value_type value_type_provider_file = {"a path", parse_file_path, value_format_string};
 
 static int parse_region(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
 {
         if (text_is_valid_name(text))
                 return value_type_string.parse(setting, to, text, why, size);
-        text_copy(why, size, "is not a valid region; write, for example, eu-central-1 or RegionOne");
-        return -EINVAL;
+        return value_reject(why, size,
+                            "is not a valid region; write, for example, eu-central-1 or RegionOne");
 }
 
-const struct value_type type_provider_region = {"a region", parse_region, format_string};
+const struct value_type type_provider_region = {"a region", parse_region, value_format_string};
 
 static int parse_route_table(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
@@ -48,9 +41,8 @@ static int parse_route_table(const struct config_setting *setting, const struct 
         if (strncmp(text, "rtb-", 4) == 0 && text_is_valid_name(text + 4) && strlen(text) < PROVIDER_ID_SIZE)
                 return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, PROVIDER_TABLES_MAX,
                                               why, size);
-        text_copy(why, size,
-                  "is not the ID of an AWS route table; write, for example, rtb-0123456789abcdef0");
-        return -EINVAL;
+        return value_reject(why, size,
+                            "is not the ID of an AWS route table; write, for example, rtb-0123456789abcdef0");
 }
 
 const struct value_type type_provider_tables = {"route tables", parse_route_table, config_list_format};

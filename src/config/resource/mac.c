@@ -25,17 +25,15 @@ static int parse_mac(const struct config_setting *setting, const struct setting_
         for (size_t i = 0; i < MAC_SIZE; i++) {
                 const char *at = text + 3 * i;
                 if (!isxdigit((unsigned char)at[0]) || !isxdigit((unsigned char)at[1]) ||
-                    at[2] != (i + 1 < MAC_SIZE ? ':' : '\0')) {
-                        text_format(why, size,
-                                    "is not a valid MAC address; write, for example, 02:00:00:00:01:01");
-                        return -EINVAL;
-                }
+                    at[2] != (i + 1 < MAC_SIZE ? ':' : '\0'))
+                        return value_reject(
+                                why, size,
+                                "is not a valid MAC address; write, for example, 02:00:00:00:01:01");
                 mac[i] = (uint8_t)strtoul(at, NULL, 16);
         }
-        if (mac[0] & 1 || memcmp(mac, zero_mac, MAC_SIZE) == 0) {
-                text_format(why, size, "is not a unicast MAC address; use an address that starts with 02");
-                return -EINVAL;
-        }
+        if (mac[0] & 1 || memcmp(mac, zero_mac, MAC_SIZE) == 0)
+                return value_reject(why, size,
+                                    "is not a unicast MAC address; use an address that starts with 02");
         memcpy(SETTING_FIELD(uint8_t, setting, to), mac, MAC_SIZE);
         return 0;
 }

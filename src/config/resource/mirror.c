@@ -19,60 +19,44 @@ static size_t string_list_size(char *const *list)
         return n;
 }
 
-static void free_list(const struct config_setting *setting, const struct setting_target *of)
-{
-        argv_free(*SETTING_FIELD(char **, setting, of));
-        *SETTING_FIELD(char **, setting, of) = NULL;
-}
-
 static int parse_exclude_pattern(const struct config_setting *setting, const struct setting_target *to,
                                  const char *text, char *why, size_t size)
 {
         char ***list = SETTING_FIELD(char **, setting, to);
         const char *body = text + (text[0] == '!');
 
-        if (!text_is_sanitized(text)) {
-                text_copy(why, size,
-                          "contains a control character or is not UTF-8; use the wildcard '?' in place of "
-                          "each such byte");
-                return -EINVAL;
-        }
-        if (!body[strspn(body, "/ ")]) {
-                text_copy(why, size, "matches nothing; write a pattern such as \"*.log\" or /cache/");
-                return -EINVAL;
-        }
-        if (string_list_size(*list) + strlen(text) + 1 >= MIRROR_EXCLUDE_BYTES_MAX) {
-                text_format(why, size,
-                            "does not fit in the list; all patterns together must be shorter than %d bytes",
-                            MIRROR_EXCLUDE_BYTES_MAX);
-                return -EINVAL;
-        }
+        if (!text_is_sanitized(text))
+                return value_reject(
+                        why, size,
+                        "contains a control character or is not UTF-8; use the wildcard '?' in place of "
+                        "each such byte");
+        if (!body[strspn(body, "/ ")])
+                return value_reject(why, size,
+                                    "matches nothing; write a pattern such as \"*.log\" or /cache/");
+        if (string_list_size(*list) + strlen(text) + 1 >= MIRROR_EXCLUDE_BYTES_MAX)
+                return value_reject(
+                        why, size,
+                        "does not fit in the list; all patterns together must be shorter than %d bytes",
+                        MIRROR_EXCLUDE_BYTES_MAX);
         return config_list_add(list, text, EXCLUDES_MAX, why, size);
 }
 
 const struct value_type value_type_excludes = {"a pattern", parse_exclude_pattern, config_list_format,
-                                               free_list};
+                                               config_list_free};
 
 static int parse_command(const struct config_setting *setting, const struct setting_target *to,
                          const char *text, char *why, size_t size)
 {
-        if (!text_is_sanitized(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES_MAX) {
-                text_format(
+        if (!text_is_sanitized(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES_MAX)
+                return value_reject(
                         why, size,
                         "must be one line of UTF-8 text, shorter than %d bytes; move the command into a script",
                         MIRROR_COMMAND_BYTES_MAX - 1);
-                return -EINVAL;
-        }
         return value_type_command.parse(setting, to, text, why, size);
 }
 
-static void format_command(const struct config_setting *setting, const struct setting_target *from,
-                           struct value_strings *to)
-{
-        value_type_command.format(setting, from, to);
-}
-
-const struct value_type value_type_mirror_command = {"a command", parse_command, format_command, free_list};
+const struct value_type value_type_mirror_command = {"a command", parse_command, value_format_command,
+                                                     config_list_free};
 
 /* Returns true if the setting has its default value. Works only for settings that are stored in an eight-byte
  * field. */
@@ -88,12 +72,6 @@ static bool has_default_value(const struct config_setting *setting, const struct
                memcmp(&normal, SETTING_FIELD(char, setting, from), sizeof(normal)) == 0;
 }
 
-static int parse_span(const struct config_setting *setting, const struct setting_target *to, const char *text,
-                      char *why, size_t size)
-{
-        return value_type_span.parse(setting, to, text, why, size);
-}
-
 static void format_span(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
@@ -101,7 +79,7 @@ static void format_span(const struct config_setting *setting, const struct setti
                 value_type_span.format(setting, from, to);
 }
 
-const struct value_type value_type_optional_span = {"a duration", parse_span, format_span};
+const struct value_type value_type_optional_span = {"a duration", value_parse_span, format_span};
 
 static int parse_interval(const struct config_setting *setting, const struct setting_target *to,
                           const char *text, char *why, size_t size)
@@ -127,12 +105,6 @@ static void format_interval(const struct config_setting *setting, const struct s
 
 const struct value_type value_type_optional_interval = {"a duration or off", parse_interval, format_interval};
 
-static int parse_bytes(const struct config_setting *setting, const struct setting_target *to,
-                       const char *text, char *why, size_t size)
-{
-        return value_type_bytes.parse(setting, to, text, why, size);
-}
-
 static void format_bytes(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
@@ -140,7 +112,7 @@ static void format_bytes(const struct config_setting *setting, const struct sett
                 value_type_bytes.format(setting, from, to);
 }
 
-const struct value_type value_type_optional_bytes = {"a number of bytes", parse_bytes, format_bytes};
+const struct value_type value_type_optional_bytes = {"a number of bytes", value_parse_bytes, format_bytes};
 
 const char *config_receiver_setting_name(const struct config_setting *setting)
 {

@@ -18,12 +18,11 @@ static int parse_export(const struct config_setting *setting, const struct setti
                         const char *text, char *why, size_t size)
 {
         if (text[0] != '/' || strstr(text, "/../") || strstr(text, "//") || strpbrk(text, "\"'\\") ||
-            !text_is_sanitized(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/')) {
-                snprintf(why, size,
-                         "is not a valid export path; use an absolute path such as /srv/data, without "
-                         "quotes, backslashes or a trailing slash");
-                return -EINVAL;
-        }
+            !text_is_sanitized(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/'))
+                return value_reject(
+                        why, size,
+                        "is not a valid export path; use an absolute path such as /srv/data, without "
+                        "quotes, backslashes or a trailing slash");
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
                                       size);
 }
@@ -36,11 +35,10 @@ static int parse_client(const struct config_setting *setting, const struct setti
         struct ip ip;
         uint8_t bits;
 
-        if (ip_parse(text, &ip) < 0 && ip_parse_prefix(text, &ip, &bits) < 0) {
-                snprintf(why, size,
-                         "is not a valid IP address or network; write, for example, 10.0.0.7 or 10.0.0.0/24");
-                return -EINVAL;
-        }
+        if (ip_parse(text, &ip) < 0 && ip_parse_prefix(text, &ip, &bits) < 0)
+                return value_reject(
+                        why, size,
+                        "is not a valid IP address or network; write, for example, 10.0.0.7 or 10.0.0.0/24");
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
                                       size);
 }

@@ -42,22 +42,16 @@ static int parse_agent(const struct config_setting *setting, const struct settin
         const char *name = strncmp(text, "ocf:", 4) == 0 ? text + 4 : text;
         size_t provider = strcspn(name, ":");
 
-        if (name[provider] == '\0' && is_file_name(name, provider)) {
-                snprintf(why, size, "has no provider; write PROVIDER:TYPE, for example heartbeat:%.64s",
-                         name);
-                return -EINVAL;
-        }
-        if (!is_file_name(name, provider) ||
-            !is_file_name(name + provider + 1, strlen(name + provider + 1))) {
-                snprintf(why, size,
-                         "is not a valid OCF agent name; write PROVIDER:TYPE, for example heartbeat:IPaddr2");
-                return -EINVAL;
-        }
-        if (!text_copy(SETTING_FIELD(char, setting, to), (size_t)setting->max, name)) {
-                snprintf(why, size, "is too long; the maximum is %lld characters",
-                         (long long)setting->max - 1);
-                return -EINVAL;
-        }
+        if (name[provider] == '\0' && is_file_name(name, provider))
+                return value_reject(
+                        why, size, "has no provider; write PROVIDER:TYPE, for example heartbeat:%.64s", name);
+        if (!is_file_name(name, provider) || !is_file_name(name + provider + 1, strlen(name + provider + 1)))
+                return value_reject(
+                        why, size,
+                        "is not a valid OCF agent name; write PROVIDER:TYPE, for example heartbeat:IPaddr2");
+        if (!text_copy(SETTING_FIELD(char, setting, to), (size_t)setting->max, name))
+                return value_reject(why, size, "is too long; the maximum is %lld characters",
+                                    (long long)setting->max - 1);
         return 0;
 }
 

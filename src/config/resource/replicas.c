@@ -45,10 +45,8 @@ static struct config_replica *find_or_add_replica(const struct setting_target *t
 
 static int set_flag_once(bool *flag, char *why, size_t size)
 {
-        if (*flag) {
-                text_copy(why, size, "is listed twice");
-                return -EINVAL;
-        }
+        if (*flag)
+                return value_reject(why, size, "is listed twice");
         *flag = true;
         return 0;
 }
@@ -100,16 +98,14 @@ static int parse_delay(const struct config_setting *setting, const struct settin
         char name[2 * NAME_SIZE];
         span delay;
 
-        if (!equals || equals == text || span_parse(equals + 1, &delay) < 0) {
-                text_copy(why, size,
-                          "is not a node and a duration; write, for example, delay = {\"gamma=1h\"}");
-                return -EINVAL;
-        }
+        if (!equals || equals == text || span_parse(equals + 1, &delay) < 0)
+                return value_reject(
+                        why, size,
+                        "is not a node and a duration; write, for example, delay = {\"gamma=1h\"}");
         if (delay.us < REPLICA_DELAY_MIN.us || delay.us > REPLICA_DELAY_MAX.us ||
-            delay.us % span_s(1).us != 0) {
-                text_copy(why, size, "is not a valid delay; use whole seconds in the range 1s to 336h");
-                return -EINVAL;
-        }
+            delay.us % span_s(1).us != 0)
+                return value_reject(why, size,
+                                    "is not a valid delay; use whole seconds in the range 1s to 336h");
         text_format(name, sizeof(name), "%.*s", (int)(equals - text), text);
         struct config_replica *e = find_or_add_replica(to, name, why, size);
         if (!e || set_flag_once(&(bool){e->delay.us != 0}, why, size) != 0)
@@ -121,19 +117,13 @@ static int parse_delay(const struct config_setting *setting, const struct settin
 static void format_delay(const struct config_setting *setting, const struct setting_target *from,
                          struct value_strings *to)
 {
-        const struct config_setting duration = {.offset = offsetof(struct config_replica, delay)};
-        struct config_resource *r = from->object;
+        const struct config_resource *r = from->object;
+        char text[SPAN_TEXT_SIZE];
 
-        for (size_t i = 0; i < r->database.replica_count; i++) {
-                struct value_strings text = {0};
-
-                if (r->database.replica[i].delay.us == 0)
-                        continue;
-                value_type_span.format(&duration, &(struct setting_target){.object = &r->database.replica[i]},
-                                       &text);
-                value_strings_add(to, "%s=%s", r->database.replica[i].node, text.text[0]);
-                value_strings_free(&text);
-        }
+        for (size_t i = 0; i < r->database.replica_count; i++)
+                if (r->database.replica[i].delay.us != 0)
+                        value_strings_add(to, "%s=%s", r->database.replica[i].node,
+                                          value_span_text(r->database.replica[i].delay, text));
 }
 
 const struct value_type value_type_delays = {"delays", parse_delay, format_delay};

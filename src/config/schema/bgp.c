@@ -16,21 +16,16 @@ static int parse_sessions(const struct config_setting *setting, const struct set
         char *list = SETTING_FIELD(char, setting, to);
         size_t used = strlen(list);
 
-        if (!config_bgp_is_session_name(text)) {
-                snprintf(why, size,
-                         "is not a valid session name; use the name of a BIRD protocol, or the address or "
-                         "interface of an FRR neighbor");
-                return -EINVAL;
-        }
-        if (text_list_contains(list, text)) {
-                snprintf(why, size, "is listed twice");
-                return -EINVAL;
-        }
-        if (used + strlen(text) + 2 > BGP_FIELD_SIZE(sessions)) {
-                snprintf(why, size, "does not fit in the list, which is limited to %zu characters",
-                         BGP_FIELD_SIZE(sessions) - 1);
-                return -EINVAL;
-        }
+        if (!config_bgp_is_session_name(text))
+                return value_reject(
+                        why, size,
+                        "is not a valid session name; use the name of a BIRD protocol, or the address or "
+                        "interface of an FRR neighbor");
+        if (text_list_contains(list, text))
+                return value_reject(why, size, "is listed twice");
+        if (used + strlen(text) + 2 > BGP_FIELD_SIZE(sessions))
+                return value_reject(why, size, "does not fit in the list, which is limited to %zu characters",
+                                    BGP_FIELD_SIZE(sessions) - 1);
         text_format(list + used, BGP_FIELD_SIZE(sessions) - used, "%s%s", used ? "," : "", text);
         return 0;
 }

@@ -69,7 +69,7 @@ static const char *const sql_tls_modes[] = {"none", "starttls", NULL};
 static const struct config_setting leading_settings[] = {
         {"check", "name", &value_type_name, .offset = CHECK_OFFSET(name), .max = NAME_SIZE,
          .default_value = "<its type>", .help = "name of the check, unique within its section"},
-        {"check", "penalty", &value_type_penalty, .offset = CHECK_OFFSET(penalty), .min = 0, .max = 1000,
+        {"check", "penalty", &value_type_optional_int, .offset = CHECK_OFFSET(penalty), .min = 0, .max = 1000,
          .default_value = "0", .help = "amount subtracted from the node's preference while the check fails",
          .original_default = ""},
         {"check", "everywhere", &value_type_optional_bool, .offset = CHECK_OFFSET(everywhere),

@@ -35,16 +35,18 @@ struct value_strings {
         char **text;
 };
 
+/* Parses and stores one value. Returns 0, or -EINVAL with the reason and the remedy in `why`. */
+typedef int value_parse_fn(const struct config_setting *setting, const struct setting_target *to,
+                           const char *text, char *why, size_t size);
+/* Appends the stored values to `to`. */
+typedef void value_format_fn(const struct config_setting *setting, const struct setting_target *from,
+                             struct value_strings *to);
+
 /* The functions that parse and print the values of one type. */
 struct value_type {
         const char *name; /* Description for error messages, such as "a time". */
-        /* Parses and stores one value. Returns 0, or -EINVAL with the reason and the remedy in `why`. */
-        int (*parse)(const struct config_setting *setting, const struct setting_target *to, const char *text,
-                     char *why, size_t size);
-        /* Appends the stored values to `to`. NULL if the setting has no field of its own and only sets
-         * others. */
-        void (*format)(const struct config_setting *setting, const struct setting_target *from,
-                       struct value_strings *to);
+        value_parse_fn *parse;
+        value_format_fn *format; /* NULL if the setting has no field of its own and only sets others. */
         /* Frees and clears the stored value. May be NULL if the value is stored in the struct itself. */
         void (*destroy)(const struct config_setting *setting, const struct setting_target *of);
 };
@@ -137,19 +139,32 @@ void config_print_quoted(const char *text, FILE *to);
  * config_list_add_unique() also rejects a duplicate. */
 int config_list_add(char ***list, const char *text, size_t maximum, char *why, size_t size);
 int config_list_add_unique(char ***list, const char *text, size_t maximum, char *why, size_t size);
-void config_list_format(const struct config_setting *setting, const struct setting_target *from,
-                        struct value_strings *to);
+value_format_fn config_list_format;
+void config_list_free(const struct config_setting *setting, const struct setting_target *of);
 
-/* A pointer to the field of setting `w` in the target object. */
-#define SETTING_FIELD(type, w, to) ((type *)((char *)(to)->object + (w)->offset))
+/* Both functions write the reason for rejecting a value to `why`, and return -EINVAL. */
+int value_reject(char *why, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
+int value_reject_excess(char *why, size_t size, size_t maximum);
+
+/* The parts of the basic types that other types reuse. */
+value_parse_fn value_parse_span, value_parse_int, value_parse_bytes;
+value_format_fn value_format_text, value_format_string, value_format_optional_int, value_format_command;
+/* Formats a duration in the largest unit that divides it, so that it parses back to the same value. Returns
+ * `text`. */
+const char *value_span_text(span s, char text[static SPAN_TEXT_SIZE]);
+
+/* A pointer to the field of the setting in the target object. */
+#define SETTING_FIELD(type, setting, to) ((type *)((char *)(to)->object + (setting)->offset))
+/* A pointer to the number of values of a setting that is stored in an array. */
+#define SETTING_COUNT(setting, to) ((size_t *)((char *)(to)->object + (setting)->count_offset))
 
 extern const struct value_type value_type_string, value_type_url, value_type_allocated_url, value_type_regex,
         value_type_status_ranges, value_type_headers, value_type_dns_answers, value_type_host,
-        value_type_hostnames, value_type_bytes, value_type_penalty, value_type_file, value_type_line,
-        value_type_interface, value_type_sip_uri, value_type_digest, value_type_unit; /* value/check.c */
-extern const struct value_type value_type_command, value_type_environment;            /* value/command.c */
-extern const struct value_type value_type_optional_choice, value_type_optional_int;   /* value/basic.c */
-extern const struct value_type value_type_optional_bool;                              /* value/basic.c */
+        value_type_hostnames, value_type_bytes, value_type_file, value_type_line, value_type_interface,
+        value_type_sip_uri, value_type_digest, value_type_unit;                     /* value/check.c */
+extern const struct value_type value_type_command, value_type_environment;          /* value/command.c */
+extern const struct value_type value_type_optional_choice, value_type_optional_int; /* value/basic.c */
+extern const struct value_type value_type_optional_bool;                            /* value/basic.c */
 extern const struct value_type value_type_label, value_type_inverted_bool, value_type_repeat_count,
         value_type_routes, value_type_rules, value_type_routing_table; /* value/address.c */
 extern const struct value_type value_type_endpoint;                    /* value/director.c */

@@ -42,32 +42,24 @@ static int64_t lookup_gid(const char *name)
 static int parse_access_entry(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
 {
-        size_t *count = (size_t *)((char *)to->object + setting->count_offset);
+        size_t *count = SETTING_COUNT(setting, to);
         struct config_access_entry *list = SETTING_FIELD(struct config_access_entry, setting, to),
                                    *p = &list[*count];
         const char *name = text + (text[0] == '@');
 
         if (name[0] == '\0' || name[0] == '-' || strpbrk(name, "@/: \t") || !text_is_sanitized(name) ||
-            strlen(text) >= sizeof(p->name)) {
-                snprintf(why, size, "is not a valid user or group; write USER, @GROUP, UID or @GID");
-                return -EINVAL;
-        }
-        if (strcmp(text, ACCESS_EVERYBODY) == 0 && strcmp(setting->name, "operators") == 0) {
-                snprintf(
+            strlen(text) >= sizeof(p->name))
+                return value_reject(why, size,
+                                    "is not a valid user or group; write USER, @GROUP, UID or @GID");
+        if (strcmp(text, ACCESS_EVERYBODY) == 0 && strcmp(setting->name, "operators") == 0)
+                return value_reject(
                         why, size,
                         "is not allowed, because it would let every user control the cluster; list specific users or groups");
-                return -EINVAL;
-        }
         for (size_t i = 0; i < *count; i++)
-                if (strcmp(list[i].name, text) == 0) {
-                        snprintf(why, size, "is listed twice");
-                        return -EINVAL;
-                }
-        if (*count == ACCESS_LIST_MAX) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
-                         ACCESS_LIST_MAX);
-                return -EINVAL;
-        }
+                if (strcmp(list[i].name, text) == 0)
+                        return value_reject(why, size, "is listed twice");
+        if (*count == ACCESS_LIST_MAX)
+                return value_reject_excess(why, size, ACCESS_LIST_MAX);
         text_copy(p->name, sizeof(p->name), text);
         if (name[strspn(name, "0123456789")] == '\0')
                 p->id = atoll(name) <= ID_MAX ? atoll(name) : -1;
@@ -80,9 +72,7 @@ static int parse_access_entry(const struct config_setting *setting, const struct
 static void format_access_list(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        size_t count = *(const size_t *)((const char *)from->object + setting->count_offset);
-
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < *SETTING_COUNT(setting, from); i++)
                 value_strings_add(to, "%s", SETTING_FIELD(struct config_access_entry, setting, from)[i].name);
 }
 
@@ -103,31 +93,26 @@ static int parse_networks(const struct config_setting *setting, const struct set
         struct config_network n;
         char first[IP_TEXT_SIZE];
 
-        if (ip_parse_prefix(text, &n.ip, &n.bits) != 0) {
-                snprintf(
+        if (ip_parse_prefix(text, &n.ip, &n.bits) != 0)
+                return value_reject(
                         why, size,
                         "is not a valid IP address or network; write, for example, 10.0.0.1, 10.0.0.0/24 or 2001:db8::/64");
-                return -EINVAL;
-        }
         struct ip network = ip_network(&n.ip, n.bits);
-        if (!ip_equal(&network, &n.ip)) {
-                snprintf(
+        if (!ip_equal(&network, &n.ip))
+                return value_reject(
                         why, size,
                         "is not the first address of its network; write %s/%u for the whole network, or remove the /%u for one host",
                         ip_format(&network, first), n.bits, n.bits);
-                return -EINVAL;
-        }
         return config_array_add_unique(setting, to, &n, sizeof(n), is_same_network, why, size);
 }
 
 static void format_networks(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
-        size_t count = *(const size_t *)((const char *)from->object + setting->count_offset);
         const struct config_network *list = SETTING_FIELD(struct config_network, setting, from);
         char text[IP_TEXT_SIZE];
 
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < *SETTING_COUNT(setting, from); i++)
                 if (list[i].bits == 8 * ip_size(&list[i].ip))
                         value_strings_add(to, "%s", ip_format(&list[i].ip, text));
                 else

@@ -12,23 +12,16 @@ static int parse_label(const struct config_setting *setting, const struct settin
 {
         const char *colon = strchr(text, ':');
 
-        if (colon && colon[1] != '\0' && !strchr(colon + 1, ':')) {
-                snprintf(why, size,
-                         "includes the interface name, which haven adds to the label automatically; write "
-                         "only %s",
-                         colon + 1);
-                return -EINVAL;
-        }
+        if (colon && colon[1] != '\0' && !strchr(colon + 1, ':'))
+                return value_reject(
+                        why, size,
+                        "includes the interface name, which haven adds to the label automatically; write "
+                        "only %s",
+                        colon + 1);
         return value_type_device.parse(setting, to, text, why, size);
 }
 
-static void format_label(const struct config_setting *setting, const struct setting_target *from,
-                         struct value_strings *to)
-{
-        value_type_device.format(setting, from, to);
-}
-
-const struct value_type value_type_label = {"a label", parse_label, format_label};
+const struct value_type value_type_label = {"a label", parse_label, value_format_text};
 
 static int parse_routes(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
@@ -43,17 +36,13 @@ static int parse_routes(const struct config_setting *setting, const struct setti
         for (size_t i = 0; i < r->address.route_count; i++)
                 if (ip_equal(&r->address.route[i].destination, &route.destination) &&
                     r->address.route[i].prefix_length == route.prefix_length &&
-                    r->address.route[i].metric == route.metric) {
-                        snprintf(why, size,
-                                 "has the same destination and metric as another route; give the preferred "
-                                 "route a lower metric");
-                        return -EINVAL;
-                }
-        if (r->address.route_count == (size_t)setting->max) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)setting->max);
-                return -EINVAL;
-        }
+                    r->address.route[i].metric == route.metric)
+                        return value_reject(
+                                why, size,
+                                "has the same destination and metric as another route; give the preferred "
+                                "route a lower metric");
+        if (r->address.route_count == (size_t)setting->max)
+                return value_reject_excess(why, size, (size_t)setting->max);
         r->address.route[r->address.route_count++] = route;
         return 0;
 }
@@ -64,7 +53,6 @@ static void format_routes(const struct config_setting *setting, const struct set
         const struct config_resource *r = from->object;
         char text[ROUTE_TEXT_SIZE];
 
-        (void)setting;
         for (size_t i = 0; i < r->address.route_count; i++)
                 value_strings_add(to, "%s", route_format(&r->address.route[i], text));
 }
@@ -81,16 +69,12 @@ static int parse_rules(const struct config_setting *setting, const struct settin
         if (route_rule_parse(text, &rule, why, size) < 0)
                 return -EINVAL;
         for (const struct route_rule *o = r->address.rule; o < r->address.rule + r->address.rule_count; o++)
-                if (route_rule_covers(o, &rule) || route_rule_covers(&rule, o)) {
-                        text_format(why, size, "overlaps the rule \"%s\"; keep only the more general one",
-                                    route_rule_format(o, other));
-                        return -EINVAL;
-                }
-        if (r->address.rule_count == (size_t)setting->max) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)setting->max);
-                return -EINVAL;
-        }
+                if (route_rule_covers(o, &rule) || route_rule_covers(&rule, o))
+                        return value_reject(why, size,
+                                            "overlaps the rule \"%s\"; keep only the more general one",
+                                            route_rule_format(o, other));
+        if (r->address.rule_count == (size_t)setting->max)
+                return value_reject_excess(why, size, (size_t)setting->max);
         r->address.rule[r->address.rule_count++] = rule;
         return 0;
 }
@@ -101,7 +85,6 @@ static void format_rules(const struct config_setting *setting, const struct sett
         const struct config_resource *r = from->object;
         char text[RULE_TEXT_SIZE];
 
-        (void)setting;
         for (size_t i = 0; i < r->address.rule_count; i++)
                 value_strings_add(to, "%s", route_rule_format(&r->address.rule[i], text));
 }
@@ -115,31 +98,22 @@ const struct value_type value_type_rules = {"policy rules", parse_rules, format_
 static int parse_routing_table(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
 {
-        if (value_type_int.parse(setting, to, text, why, size) < 0) {
-                snprintf(why, size,
-                         "is not a valid routing table number; use a number such as 100, because the names "
-                         "in /etc/iproute2/rt_tables can differ between nodes");
-                return -EINVAL;
-        }
+        if (value_type_int.parse(setting, to, text, why, size) < 0)
+                return value_reject(
+                        why, size,
+                        "is not a valid routing table number; use a number such as 100, because the names "
+                        "in /etc/iproute2/rt_tables can differ between nodes");
         int table = *SETTING_FIELD(int, setting, to);
-        if (table >= RESERVED_TABLE_FIRST && table <= RESERVED_TABLE_LAST) {
-                snprintf(why, size,
-                         "is a reserved routing table; use another number, such as 100, or remove the "
-                         "'table' setting");
-                return -EINVAL;
-        }
+        if (table >= RESERVED_TABLE_FIRST && table <= RESERVED_TABLE_LAST)
+                return value_reject(
+                        why, size,
+                        "is a reserved routing table; use another number, such as 100, or remove the "
+                        "'table' setting");
         return 0;
 }
 
-static void format_routing_table(const struct config_setting *setting, const struct setting_target *from,
-                                 struct value_strings *to)
-{
-        if (*SETTING_FIELD(int, setting, from) != 0)
-                value_type_int.format(setting, from, to);
-}
-
 const struct value_type value_type_routing_table = {"a routing table", parse_routing_table,
-                                                    format_routing_table};
+                                                    value_format_optional_int};
 
 static int parse_inverted_bool(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
@@ -163,12 +137,6 @@ static void format_inverted_bool(const struct config_setting *setting, const str
 
 const struct value_type value_type_inverted_bool = {"yes or no", parse_inverted_bool, format_inverted_bool};
 
-static int parse_repeat_count(const struct config_setting *setting, const struct setting_target *to,
-                              const char *text, char *why, size_t size)
-{
-        return value_type_int.parse(setting, to, text, why, size);
-}
-
 static void format_repeat_count(const struct config_setting *setting, const struct setting_target *from,
                                 struct value_strings *to)
 {
@@ -176,4 +144,4 @@ static void format_repeat_count(const struct config_setting *setting, const stru
                 value_type_int.format(setting, from, to);
 }
 
-const struct value_type value_type_repeat_count = {"a number", parse_repeat_count, format_repeat_count};
+const struct value_type value_type_repeat_count = {"a number", value_parse_int, format_repeat_count};

@@ -2,6 +2,7 @@
  * of values. See struct value_type in schema/schema.h. */
 #include "config/schema/schema.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
@@ -101,8 +102,7 @@ char *config_format_setting(const struct config_setting *setting, const struct s
         return result;
 }
 
-/* Formats a duration in the largest unit that divides it, so that it parses back to the same value. */
-static void format_exact_span(span s, struct value_strings *to)
+const char *value_span_text(span s, char text[static SPAN_TEXT_SIZE])
 {
         static const struct {
                 const char *name;
@@ -110,45 +110,28 @@ static void format_exact_span(span s, struct value_strings *to)
         } units[] = {{"h", 3600000000}, {"m", 60000000}, {"s", 1000000}, {"ms", 1000}, {"us", 1}};
         size_t i = 0;
 
-        if (s.us == 0) {
-                value_strings_add(to, "0s");
-                return;
-        }
         while (s.us % units[i].us != 0)
                 i++;
-        value_strings_add(to, "%lld%s", (long long)(s.us / units[i].us), units[i].name);
+        snprintf(text, SPAN_TEXT_SIZE, "%lld%s", (long long)(s.us / units[i].us), s.us ? units[i].name : "s");
+        return text;
 }
 
-static void span_to_string(int64_t us, char *text, size_t size)
-{
-        struct value_strings t = {0};
-
-        format_exact_span(span_us(us), &t);
-        text_copy(text, size, t.text[0]);
-        value_strings_free(&t);
-}
-
-static int parse_span(const struct config_setting *setting, const struct setting_target *to, const char *text,
-                      char *why, size_t size)
+int value_parse_span(const struct config_setting *setting, const struct setting_target *to, const char *text,
+                     char *why, size_t size)
 {
         char minimum[SPAN_TEXT_SIZE], maximum[SPAN_TEXT_SIZE];
         span s;
 
-        if (span_parse(text, &s) < 0) {
-                snprintf(why, size,
-                         "is not a valid duration; write a number and a unit, such as 100ms, 10s or 5m");
-                return -EINVAL;
-        }
-        span_to_string(setting->min, minimum, sizeof(minimum));
-        span_to_string(setting->max, maximum, sizeof(maximum));
-        if (s.us < setting->min) {
-                snprintf(why, size, "is too short; the valid range is %s to %s", minimum, maximum);
-                return -EINVAL;
-        }
-        if (s.us > setting->max) {
-                snprintf(why, size, "is too long; the valid range is %s to %s", minimum, maximum);
-                return -EINVAL;
-        }
+        if (span_parse(text, &s) < 0)
+                return value_reject(
+                        why, size,
+                        "is not a valid duration; write a number and a unit, such as 100ms, 10s or 5m");
+        value_span_text(span_us(setting->min), minimum);
+        value_span_text(span_us(setting->max), maximum);
+        if (s.us < setting->min)
+                return value_reject(why, size, "is too short; the valid range is %s to %s", minimum, maximum);
+        if (s.us > setting->max)
+                return value_reject(why, size, "is too long; the valid range is %s to %s", minimum, maximum);
         *SETTING_FIELD(span, setting, to) = s;
         return 0;
 }
@@ -156,33 +139,21 @@ static int parse_span(const struct config_setting *setting, const struct setting
 static void format_span(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        format_exact_span(*SETTING_FIELD(span, setting, from), to);
+        char text[SPAN_TEXT_SIZE];
+
+        value_strings_add(to, "%s", value_span_text(*SETTING_FIELD(span, setting, from), text));
 }
 
-const struct value_type value_type_span = {"a duration", parse_span, format_span};
+const struct value_type value_type_span = {"a duration", value_parse_span, format_span};
 
-static int parse_int_in_range(const char *text, int64_t minimum, int64_t maximum, int64_t *ret)
+int value_parse_int(const struct config_setting *setting, const struct setting_target *to, const char *text,
+                    char *why, size_t size)
 {
-        char *end;
+        uint64_t v;
 
-        errno = 0;
-        long long v = strtoll(text, &end, 10);
-        if (!isdigit((unsigned char)text[0]) || *end != '\0' || errno || v < minimum || v > maximum)
-                return -EINVAL;
-        *ret = v;
-        return 0;
-}
-
-static int parse_integer(const struct config_setting *setting, const struct setting_target *to,
-                         const char *text, char *why, size_t size)
-{
-        int64_t v;
-
-        if (parse_int_in_range(text, setting->min, setting->max, &v) < 0) {
-                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)setting->min,
-                         (long long)setting->max);
-                return -EINVAL;
-        }
+        if (!number_parse(text, (uint64_t)setting->min, (uint64_t)setting->max, &v))
+                return value_reject(why, size, "is not a whole number from %lld to %lld",
+                                    (long long)setting->min, (long long)setting->max);
         *SETTING_FIELD(int, setting, to) = (int)v;
         return 0;
 }
@@ -193,17 +164,15 @@ static void format_integer(const struct config_setting *setting, const struct se
         value_strings_add(to, "%d", *SETTING_FIELD(int, setting, from));
 }
 
-const struct value_type value_type_int = {"a number", parse_integer, format_integer};
+const struct value_type value_type_int = {"a number", value_parse_int, format_integer};
 
 static int parse_port(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        int64_t v;
+        uint64_t v;
 
-        if (parse_int_in_range(text, 1, 65535, &v) < 0) {
-                snprintf(why, size, "is not a valid port; use a number from 1 to 65535");
-                return -EINVAL;
-        }
+        if (!number_parse(text, 1, UINT16_MAX, &v))
+                return value_reject(why, size, "is not a valid port; use a number from 1 to 65535");
         *SETTING_FIELD(uint16_t, setting, to) = (uint16_t)v;
         return 0;
 }
@@ -220,10 +189,8 @@ const struct value_type value_type_port = {"a port", parse_port, format_port};
 static int parse_bool(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        if (strcmp(text, "yes") != 0 && strcmp(text, "no") != 0) {
-                snprintf(why, size, "is not valid; use yes or no");
-                return -EINVAL;
-        }
+        if (strcmp(text, "yes") != 0 && strcmp(text, "no") != 0)
+                return value_reject(why, size, "is not valid; use yes or no");
         *SETTING_FIELD(bool, setting, to) = text[0] == 'y';
         return 0;
 }
@@ -287,14 +254,14 @@ const struct value_type value_type_optional_choice = {"a keyword", parse_choice,
 
 /* Prints the number, unless it is the default 0. A file without the setting then prints the same, and has the
  * same digest, as in releases that lack the setting. */
-static void format_optional_int(const struct config_setting *setting, const struct setting_target *from,
-                                struct value_strings *to)
+void value_format_optional_int(const struct config_setting *setting, const struct setting_target *from,
+                               struct value_strings *to)
 {
         if (*SETTING_FIELD(int, setting, from) != 0)
                 format_integer(setting, from, to);
 }
 
-const struct value_type value_type_optional_int = {"a number", parse_integer, format_optional_int};
+const struct value_type value_type_optional_int = {"a number", value_parse_int, value_format_optional_int};
 
 /* Prints only "yes", for the same reason. */
 static void format_optional_bool(const struct config_setting *setting, const struct setting_target *from,
@@ -338,10 +305,8 @@ static int parse_events(const struct config_setting *setting, const struct setti
 
         if (i < 0)
                 return i;
-        if (*SETTING_FIELD(unsigned, setting, to) & 1U << i) {
-                snprintf(why, size, "is listed twice");
-                return -EINVAL;
-        }
+        if (*SETTING_FIELD(unsigned, setting, to) & 1U << i)
+                return value_reject(why, size, "is listed twice");
         *SETTING_FIELD(unsigned, setting, to) |= 1U << i;
         return 0;
 }
@@ -359,20 +324,18 @@ const struct value_type value_type_events = {"events", parse_events, format_even
 static int parse_text(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        if (!text_copy(SETTING_FIELD(char, setting, to), (size_t)setting->max, text)) {
-                snprintf(why, size, "is longer than %lld characters", (long long)setting->max - 1);
-                return -EINVAL;
-        }
+        if (!text_copy(SETTING_FIELD(char, setting, to), (size_t)setting->max, text))
+                return value_reject(why, size, "is longer than %lld characters", (long long)setting->max - 1);
         return 0;
 }
 
-static void format_text(const struct config_setting *setting, const struct setting_target *from,
-                        struct value_strings *to)
+void value_format_text(const struct config_setting *setting, const struct setting_target *from,
+                       struct value_strings *to)
 {
         value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
 }
 
-const struct value_type value_type_text = {"a string", parse_text, format_text};
+const struct value_type value_type_text = {"a string", parse_text, value_format_text};
 
 /* Recognizes an fstab-style disk name such as UUID=..., and returns the suffix of the equivalent directory
  * /dev/disk/by-*, or NULL. */
@@ -397,32 +360,28 @@ static int parse_path(const struct config_setting *setting, const struct setting
         size_t skip;
         const char *folder = fstab_tag_to_directory(text, &skip);
 
-        if (folder) {
-                snprintf(why, size, "is not a path; use /dev/disk/by-%s/%.100s", folder, text + skip);
-                return -EINVAL;
-        }
-        if (text[0] != '/') {
-                snprintf(why, size, "is not an absolute path; start it with '/'");
-                return -EINVAL;
-        }
+        if (folder)
+                return value_reject(why, size, "is not a path; use /dev/disk/by-%s/%.100s", folder,
+                                    text + skip);
+        if (text[0] != '/')
+                return value_reject(why, size, "is not an absolute path; start it with '/'");
         return parse_text(setting, to, text, why, size);
 }
 
-const struct value_type value_type_path = {"a path", parse_path, format_text};
+const struct value_type value_type_path = {"a path", parse_path, value_format_text};
 
 static int parse_name(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        if (!text_is_valid_name(text)) {
-                snprintf(why, size,
-                         "is not a valid name; use only letters, digits, '.', '_' and '-', and start with a "
-                         "letter or digit");
-                return -EINVAL;
-        }
+        if (!text_is_valid_name(text))
+                return value_reject(
+                        why, size,
+                        "is not a valid name; use only letters, digits, '.', '_' and '-', and start with a "
+                        "letter or digit");
         return parse_text(setting, to, text, why, size);
 }
 
-const struct value_type value_type_name = {"a name", parse_name, format_text};
+const struct value_type value_type_name = {"a name", parse_name, value_format_text};
 
 /* Stores a user or interface name. Invisible and look-alike Unicode characters are rejected even in quotes,
  * because no such name contains them. */
@@ -431,39 +390,35 @@ static int parse_user_or_interface_name(const struct config_setting *setting, co
 {
         char trap[CONFUSABLE_TEXT_SIZE];
 
-        if (config_is_strict() && unicode_has_confusable(text, trap)) {
-                snprintf(why, size, "contains a misleading character: %s", trap);
-                return -EINVAL;
-        }
+        if (config_is_strict() && unicode_has_confusable(text, trap))
+                return value_reject(why, size, "contains a misleading character: %s", trap);
         return parse_text(setting, to, text, why, size);
 }
 
 static int parse_user(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        if (text[0] == '-' || strpbrk(text, "/: \t")) {
-                snprintf(why, size,
-                         "is not a valid user name; it cannot start with '-' or contain '/', ':' or spaces");
-                return -EINVAL;
-        }
+        if (text[0] == '-' || strpbrk(text, "/: \t"))
+                return value_reject(
+                        why, size,
+                        "is not a valid user name; it cannot start with '-' or contain '/', ':' or spaces");
         return parse_user_or_interface_name(setting, to, text, why, size);
 }
 
-const struct value_type value_type_user = {"a user name", parse_user, format_text};
+const struct value_type value_type_user = {"a user name", parse_user, value_format_text};
 
 /* Validates and stores a network interface name, following the kernel's rules in dev_valid_name()
  * (net/core/dev.c). */
 static int parse_device(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
 {
-        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
-                snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
-                return -EINVAL;
-        }
+        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0)
+                return value_reject(why, size,
+                                    "is not a valid interface name; it cannot contain '/', ':' or spaces");
         return parse_user_or_interface_name(setting, to, text, why, size);
 }
 
-const struct value_type value_type_device = {"an interface name", parse_device, format_text};
+const struct value_type value_type_device = {"an interface name", parse_device, value_format_text};
 
 static int parse_host_ip(const char *text, struct ip *ret_ip, char *why, size_t size)
 {
@@ -518,10 +473,9 @@ static int parse_ip_list_item(const struct config_setting *setting, const struct
 static void format_ip_list(const struct config_setting *setting, const struct setting_target *from,
                            struct value_strings *to)
 {
-        size_t count = *(const size_t *)((const char *)from->object + setting->count_offset);
         char text[IP_TEXT_SIZE];
 
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < *SETTING_COUNT(setting, from); i++)
                 value_strings_add(to, "%s", ip_format(&SETTING_FIELD(struct ip, setting, from)[i], text));
 }
 

@@ -23,17 +23,15 @@ static int parse_string(const struct config_setting *setting, const struct setti
 {
         char **field = SETTING_FIELD(char *, setting, to);
 
-        if (strlen(text) >= (size_t)setting->max) {
-                snprintf(why, size, "is longer than %lld characters", (long long)setting->max - 1);
-                return -EINVAL;
-        }
+        if (strlen(text) >= (size_t)setting->max)
+                return value_reject(why, size, "is longer than %lld characters", (long long)setting->max - 1);
         free(*field);
         *field = text[0] == '\0' ? NULL : config_xstrdup(text);
         return 0;
 }
 
-static void format_string(const struct config_setting *setting, const struct setting_target *from,
-                          struct value_strings *to)
+void value_format_string(const struct config_setting *setting, const struct setting_target *from,
+                         struct value_strings *to)
 {
         const char *text = *SETTING_FIELD(char *, setting, from);
 
@@ -49,7 +47,7 @@ static void free_string(const struct config_setting *setting, const struct setti
         *field = NULL;
 }
 
-const struct value_type value_type_string = {"a string", parse_string, format_string, free_string};
+const struct value_type value_type_string = {"a string", parse_string, value_format_string, free_string};
 
 /* Returns true if the URL has a valid scheme and host, and no spaces. The rest of the URL is validated by
  * libcurl in the helper process that uses it. Loading libcurl into this process only for validation is not
@@ -83,13 +81,7 @@ static int parse_url(const struct config_setting *setting, const struct setting_
         return is_valid_url(text, why, size) ? value_type_text.parse(setting, to, text, why, size) : -EINVAL;
 }
 
-static void format_url(const struct config_setting *setting, const struct setting_target *from,
-                       struct value_strings *to)
-{
-        value_type_text.format(setting, from, to);
-}
-
-const struct value_type value_type_url = {"a URL", parse_url, format_url, NULL};
+const struct value_type value_type_url = {"a URL", parse_url, value_format_text, NULL};
 
 static int parse_allocated_url(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
@@ -97,7 +89,8 @@ static int parse_allocated_url(const struct config_setting *setting, const struc
         return is_valid_url(text, why, size) ? parse_string(setting, to, text, why, size) : -EINVAL;
 }
 
-const struct value_type value_type_allocated_url = {"a URL", parse_allocated_url, format_string, free_string};
+const struct value_type value_type_allocated_url = {"a URL", parse_allocated_url, value_format_string,
+                                                    free_string};
 
 /* Returns false if the repetition counts in the regular expression are too large. glibc expands x{n}, so
  * nested or large counts can exhaust memory. */
@@ -130,10 +123,8 @@ static int parse_perl_regex(const struct config_setting *setting, const struct s
         char message[160];
         struct perl_regex *perl = perl_regex_compile(text, message, sizeof(message));
 
-        if (!perl) {
-                text_format(why, size, "is not a valid Perl regular expression: %s", message);
-                return -EINVAL;
-        }
+        if (!perl)
+                return value_reject(why, size, "is not a valid Perl regular expression: %s", message);
         perl_regex_free(perl);
         return parse_string(setting, to, text, why, size);
 }
@@ -148,23 +139,22 @@ static int parse_regex(const struct config_setting *setting, const struct settin
                 return parse_string(setting, to, text, why, size);
         if (perl_regex_has_prefix(text))
                 return parse_perl_regex(setting, to, text, why, size);
-        if (!has_safe_repeat_counts(text)) {
-                snprintf(why, size,
-                         "has {...} counts that expand to more than 1000 repetitions; use smaller counts, "
-                         "or use * or + instead");
-                return -EINVAL;
-        }
+        if (!has_safe_repeat_counts(text))
+                return value_reject(
+                        why, size,
+                        "has {...} counts that expand to more than 1000 repetitions; use smaller counts, "
+                        "or use * or + instead");
         int r = regcomp(&regex, text, REG_EXTENDED | REG_NOSUB);
         if (r != 0) {
                 regerror(r, &regex, message, sizeof(message));
-                snprintf(why, size, "is not a valid regular expression: %s", message);
-                return -EINVAL;
+                return value_reject(why, size, "is not a valid regular expression: %s", message);
         }
         regfree(&regex);
         return parse_string(setting, to, text, why, size);
 }
 
-const struct value_type value_type_regex = {"a regular expression", parse_regex, format_string, free_string};
+const struct value_type value_type_regex = {"a regular expression", parse_regex, value_format_string,
+                                            free_string};
 
 static int parse_status_range(const struct config_setting *setting, const struct setting_target *to,
                               const char *text, char *why, size_t size)
@@ -178,17 +168,13 @@ static int parse_status_range(const struct config_setting *setting, const struct
                         from = 0;
                 last = from;
         }
-        if (from < 100 || last > 599 || from > last) {
-                snprintf(why, size,
-                         "is not a valid status code or range; use codes from 100 to 599, such as 200 or "
-                         "200-399");
-                return -EINVAL;
-        }
-        if (s->count == STATUS_RANGES_MAX) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
-                         STATUS_RANGES_MAX);
-                return -EINVAL;
-        }
+        if (from < 100 || last > 599 || from > last)
+                return value_reject(
+                        why, size,
+                        "is not a valid status code or range; use codes from 100 to 599, such as 200 or "
+                        "200-399");
+        if (s->count == STATUS_RANGES_MAX)
+                return value_reject_excess(why, size, STATUS_RANGES_MAX);
         s->range[s->count].from = (uint16_t)from;
         s->range[s->count++].to = (uint16_t)last;
         return 0;
@@ -211,16 +197,6 @@ const struct value_type value_type_status_ranges = {"status codes", parse_status
 
 /* Lists of strings, which are NULL-terminated, or NULL if empty. */
 
-static void free_list(const struct config_setting *setting, const struct setting_target *of)
-{
-        char ***list = SETTING_FIELD(char **, setting, of);
-
-        for (char **text = *list; text && *text; text++)
-                free(*text);
-        free(*list);
-        *list = NULL;
-}
-
 /* Validates an HTTP header and adds it to the list. The field name must be a token (RFC 9110, section 5.1).
  * The value must not contain control characters, which could start another header line. */
 static int parse_http_header(const struct config_setting *setting, const struct setting_target *to,
@@ -233,35 +209,32 @@ static int parse_http_header(const struct config_setting *setting, const struct 
                 unsigned char c = (unsigned char)text[i];
                 bad |= i < name ? !isalnum(c) && !strchr("!#$%&'*+-.^_`|~", c) : c < ' ' && c != '\t';
         }
-        if (bad) {
-                snprintf(why, size, "is not a valid HTTP header; write \"Name: value\"");
-                return -EINVAL;
-        }
+        if (bad)
+                return value_reject(why, size, "is not a valid HTTP header; write \"Name: value\"");
         if (config_is_strict() && strcmp(setting->section, "alert webhook") == 0 &&
             (strncasecmp(text, "Content-Length:", 15) == 0 ||
-             strncasecmp(text, "Transfer-Encoding:", 18) == 0)) {
-                snprintf(why, size,
-                         "is a header that haven sets automatically; remove the header from the "
-                         "list");
-                return -EINVAL;
-        }
+             strncasecmp(text, "Transfer-Encoding:", 18) == 0))
+                return value_reject(why, size,
+                                    "is a header that haven sets automatically; remove the header from the "
+                                    "list");
         return config_list_add(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why, size);
 }
 
-const struct value_type value_type_headers = {"headers", parse_http_header, config_list_format, free_list};
+const struct value_type value_type_headers = {"headers", parse_http_header, config_list_format,
+                                              config_list_free};
 
 static int parse_dns_answer(const struct config_setting *setting, const struct setting_target *to,
                             const char *text, char *why, size_t size)
 {
-        if (text[0] == '\0' || strlen(text) > 255) {
-                snprintf(why, size,
-                         "is empty or too long; an expected DNS answer must have 1 to 255 characters");
-                return -EINVAL;
-        }
+        if (text[0] == '\0' || strlen(text) > 255)
+                return value_reject(
+                        why, size,
+                        "is empty or too long; an expected DNS answer must have 1 to 255 characters");
         return config_list_add(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why, size);
 }
 
-const struct value_type value_type_dns_answers = {"answers", parse_dns_answer, config_list_format, free_list};
+const struct value_type value_type_dns_answers = {"answers", parse_dns_answer, config_list_format,
+                                                  config_list_free};
 
 /* Returns true if `text` is a host name according to RFC 1123, section 2.1. '_' is allowed too, because some
  * real names contain it. The last label must not be a number. A trailing dot marks a fully qualified name. */
@@ -335,41 +308,37 @@ static int parse_hostname(const struct config_setting *setting, const struct set
 
         for (const char *c = text; *c; c++)
                 bad |= isspace((unsigned char)*c) || iscntrl((unsigned char)*c);
-        if (bad) {
-                snprintf(
+        if (bad)
+                return value_reject(
                         why, size,
                         "is not a valid host name or IP address; write, for example, www.example.org or 10.0.0.1");
-                return -EINVAL;
-        }
         return config_list_add(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why, size);
 }
 
-const struct value_type value_type_hostnames = {"hosts", parse_hostname, config_list_format, free_list};
+const struct value_type value_type_hostnames = {"hosts", parse_hostname, config_list_format,
+                                                config_list_free};
 
 static int parse_file_path(const struct config_setting *setting, const struct setting_target *to,
                            const char *text, char *why, size_t size)
 {
-        if (text[0] != '/') {
-                snprintf(why, size, "is not an absolute path; start it with '/'");
-                return -EINVAL;
-        }
+        if (text[0] != '/')
+                return value_reject(why, size, "is not an absolute path; start it with '/'");
         return parse_string(setting, to, text, why, size);
 }
 
-const struct value_type value_type_file = {"a path", parse_file_path, format_string, free_string};
+const struct value_type value_type_file = {"a path", parse_file_path, value_format_string, free_string};
 
 /* Like value_type_device in basic.c, but stores an allocated string. */
 static int parse_interface(const struct config_setting *setting, const struct setting_target *to,
                            const char *text, char *why, size_t size)
 {
-        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
-                snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
-                return -EINVAL;
-        }
+        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0)
+                return value_reject(why, size,
+                                    "is not a valid interface name; it cannot contain '/', ':' or spaces");
         return parse_string(setting, to, text, why, size);
 }
 
-const struct value_type value_type_interface = {"an interface name", parse_interface, format_string,
+const struct value_type value_type_interface = {"an interface name", parse_interface, value_format_string,
                                                 free_string};
 
 /* Accepts the characters that systemd.unit(5) allows. */
@@ -391,7 +360,7 @@ static int parse_unit(const struct config_setting *setting, const struct setting
         return -EINVAL;
 }
 
-const struct value_type value_type_unit = {"a unit name", parse_unit, format_string, free_string};
+const struct value_type value_type_unit = {"a unit name", parse_unit, value_format_string, free_string};
 
 /* The value is sent in a line-based protocol, so it must not contain control characters that could start
  * another line. */
@@ -399,14 +368,12 @@ static int parse_single_line(const struct config_setting *setting, const struct 
                              const char *text, char *why, size_t size)
 {
         for (const char *c = text; *c; c++)
-                if (iscntrl((unsigned char)*c)) {
-                        snprintf(why, size, "contains a control character; remove that character");
-                        return -EINVAL;
-                }
+                if (iscntrl((unsigned char)*c))
+                        return value_reject(why, size, "contains a control character; remove that character");
         return parse_string(setting, to, text, why, size);
 }
 
-const struct value_type value_type_line = {"a string", parse_single_line, format_string, free_string};
+const struct value_type value_type_line = {"a string", parse_single_line, value_format_string, free_string};
 
 /* In a request, the URI is delimited by spaces or by <>, so it must not contain them (RFC 3261, section
  * 25.1). */
@@ -417,19 +384,18 @@ static int parse_sip_uri(const struct config_setting *setting, const struct sett
 
         for (const char *c = text; *c; c++)
                 bad |= !isgraph((unsigned char)*c) || strchr("<>\"", *c);
-        if (bad) {
-                snprintf(why, size, "is not a valid SIP URI; write, for example, sip:user@example.org");
-                return -EINVAL;
-        }
+        if (bad)
+                return value_reject(why, size,
+                                    "is not a valid SIP URI; write, for example, sip:user@example.org");
         return parse_string(setting, to, text, why, size);
 }
 
-const struct value_type value_type_sip_uri = {"a SIP URI", parse_sip_uri, format_string, free_string};
+const struct value_type value_type_sip_uri = {"a SIP URI", parse_sip_uri, value_format_string, free_string};
 
 static const char byte_units[] = "KMGT"; /* Each unit is 1024 times the previous one. */
 
-static int parse_bytes(const struct config_setting *setting, const struct setting_target *to,
-                       const char *text, char *why, size_t size)
+int value_parse_bytes(const struct config_setting *setting, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         const char *end = text + strspn(text, "0123456789"),
                    *unit = *end ? strchr(byte_units, toupper(*end)) : NULL;
@@ -437,10 +403,9 @@ static int parse_bytes(const struct config_setting *setting, const struct settin
         size_t digits = (size_t)(end - text);
         int64_t n = digits > 0 && digits <= 15 ? strtoll(text, NULL, 10) : -1;
 
-        if (n < 0 || (*end && (!unit || end[1])) || n > BYTES_MAX >> shift) {
-                snprintf(why, size, "is not a valid size; write, for example, 500M or 20G (at most 1024T)");
-                return -EINVAL;
-        }
+        if (n < 0 || (*end && (!unit || end[1])) || n > BYTES_MAX >> shift)
+                return value_reject(why, size,
+                                    "is not a valid size; write, for example, 500M or 20G (at most 1024T)");
         *SETTING_FIELD(int64_t, setting, to) = n << shift;
         return 0;
 }
@@ -460,42 +425,22 @@ static void format_bytes(const struct config_setting *setting, const struct sett
         value_strings_add(to, "%lld%c", (long long)n, *unit);
 }
 
-const struct value_type value_type_bytes = {"a number of bytes", parse_bytes, format_bytes};
-
-/* Parses `penalty` like any integer. The setting has its own type only so that format_penalty() can omit the
- * default 0. Otherwise `penalty` would be printed for every check, although it is valid only in the checks of
- * nodes. */
-static int parse_penalty(const struct config_setting *setting, const struct setting_target *to,
-                         const char *text, char *why, size_t size)
-{
-        return value_type_int.parse(setting, to, text, why, size);
-}
-
-static void format_penalty(const struct config_setting *setting, const struct setting_target *from,
-                           struct value_strings *to)
-{
-        if (*SETTING_FIELD(int, setting, from))
-                value_type_int.format(setting, from, to);
-}
-
-const struct value_type value_type_penalty = {"a number", parse_penalty, format_penalty};
+const struct value_type value_type_bytes = {"a number of bytes", value_parse_bytes, format_bytes};
 
 static int parse_digest(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
 {
         size_t n = strspn(text, "0123456789abcdefABCDEF");
 
-        if (text[n] != '\0' || (n != 0 && n != 32 && n != 64)) {
-                snprintf(
+        if (text[n] != '\0' || (n != 0 && n != 32 && n != 64))
+                return value_reject(
                         why, size,
                         "is not a valid digest; use the 64 hexadecimal digits that sha256sum prints, or the 32 "
                         "that md5sum prints");
-                return -EINVAL;
-        }
         int error = parse_string(setting, to, text, why, size);
         for (char *c = *SETTING_FIELD(char *, setting, to); c && *c; c++)
                 *c = (char)tolower((unsigned char)*c);
         return error;
 }
 
-const struct value_type value_type_digest = {"a digest", parse_digest, format_string, free_string};
+const struct value_type value_type_digest = {"a digest", parse_digest, value_format_string, free_string};

@@ -20,8 +20,8 @@ static int parse_command(const struct config_setting *setting, const struct sett
         return 0;
 }
 
-static void format_command(const struct config_setting *setting, const struct setting_target *from,
-                           struct value_strings *to)
+void value_format_command(const struct config_setting *setting, const struct setting_target *from,
+                          struct value_strings *to)
 {
         char **argv = *SETTING_FIELD(char **, setting, from);
         char *text = argv ? argv_join(argv) : NULL;
@@ -32,15 +32,8 @@ static void format_command(const struct config_setting *setting, const struct se
         free(text);
 }
 
-static void free_command(const struct config_setting *setting, const struct setting_target *of)
-{
-        char ***argv = SETTING_FIELD(char **, setting, of);
-
-        argv_free(*argv);
-        *argv = NULL;
-}
-
-const struct value_type value_type_command = {"a command", parse_command, format_command, free_command};
+const struct value_type value_type_command = {"a command", parse_command, value_format_command,
+                                              config_list_free};
 
 #define ENVIRONMENT_ENTRIES_MAX 1024
 
@@ -49,41 +42,22 @@ static int parse_environment(const struct config_setting *setting, const struct 
 {
         char ***list = SETTING_FIELD(char **, setting, to);
         size_t name = strcspn(text, "=");
-        size_t n = 0;
 
         /* The name in a 'plug' entry is that of a node, which may begin with a digit. */
         if (text[name] != '=' || name == 0 ||
-            (isdigit((unsigned char)text[0]) && strcmp(setting->name, "plug") != 0)) {
-                snprintf(why, size, "is not in the form NAME=VALUE");
-                return -EINVAL;
+            (isdigit((unsigned char)text[0]) && strcmp(setting->name, "plug") != 0))
+                return value_reject(why, size, "is not in the form NAME=VALUE");
+        for (size_t n = 0; *list && (*list)[n]; n++) {
+                if (strncmp((*list)[n], text, name + 1) == 0)
+                        return value_reject(why, size,
+                                            "sets %.*s a second time; remove one of the two entries",
+                                            (int)(name < 64 ? name : 64), text);
         }
-        for (; *list && (*list)[n]; n++) {
-                if (strncmp((*list)[n], text, name + 1) == 0) {
-                        snprintf(why, size, "sets %.*s a second time; remove one of the two entries",
-                                 (int)(name < 64 ? name : 64), text);
-                        return -EINVAL;
-                }
-        }
-        if (n == ENVIRONMENT_ENTRIES_MAX) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
-                         ENVIRONMENT_ENTRIES_MAX);
-                return -EINVAL;
-        }
-        *list = config_xreallocarray(*list, n + 2, sizeof(char *));
-        (*list)[n] = config_xstrdup(text);
-        (*list)[n + 1] = NULL;
-        return 0;
+        return config_list_add(list, text, ENVIRONMENT_ENTRIES_MAX, why, size);
 }
 
-static void format_environment(const struct config_setting *setting, const struct setting_target *from,
-                               struct value_strings *to)
-{
-        for (char **e = *SETTING_FIELD(char **, setting, from); e && *e; e++)
-                value_strings_add(to, "%s", *e);
-}
-
-const struct value_type value_type_environment = {"settings", parse_environment, format_environment,
-                                                  free_command};
+const struct value_type value_type_environment = {"settings", parse_environment, config_list_format,
+                                                  config_list_free};
 
 static int parse_signal(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
@@ -98,14 +72,7 @@ static int parse_signal(const struct config_setting *setting, const struct setti
                         return 0;
                 }
         }
-        snprintf(why, size, "is not a valid signal; use a name such as TERM, INT or QUIT");
-        return -EINVAL;
+        return value_reject(why, size, "is not a valid signal; use a name such as TERM, INT or QUIT");
 }
 
-static void format_signal(const struct config_setting *setting, const struct setting_target *from,
-                          struct value_strings *to)
-{
-        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
-}
-
-const struct value_type value_type_signal = {"a signal", parse_signal, format_signal};
+const struct value_type value_type_signal = {"a signal", parse_signal, value_format_text};

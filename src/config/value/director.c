@@ -10,12 +10,10 @@ static int parse_endpoint(const struct config_setting *setting, const struct set
 {
         struct config_real_server *r = SETTING_FIELD(struct config_real_server, setting, to);
 
-        if (ip_parse_endpoint(text, &r->ip, &r->port) < 0) {
-                snprintf(why, size,
-                         "is not a valid IP address and port; write, for example, 10.0.0.11:80 or "
-                         "\"[fd00::2]:80\"");
-                return -EINVAL;
-        }
+        if (ip_parse_endpoint(text, &r->ip, &r->port) < 0)
+                return value_reject(why, size,
+                                    "is not a valid IP address and port; write, for example, 10.0.0.11:80 or "
+                                    "\"[fd00::2]:80\"");
         return 0;
 }
 

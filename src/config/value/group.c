@@ -2,6 +2,8 @@
  * the failback policy and the restart limit. */
 #include "config/schema/schema.h"
 
+#include "base/parse.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -12,13 +14,12 @@ static int parse_nodes(const struct config_setting *setting, const struct settin
 {
         const char *known[NODES_MAX];
         uint8_t *node = SETTING_FIELD(uint8_t, setting, to);
-        size_t *count = (size_t *)(void *)((char *)to->object + setting->count_offset);
+        size_t *count = SETTING_COUNT(setting, to);
         int i = config_find_node(to->config, text);
 
-        if (strlen(text) >= NAME_SIZE) {
-                snprintf(why, size, "is too long; a name can have at most %d characters", NAME_SIZE - 1);
-                return -EINVAL;
-        }
+        if (strlen(text) >= NAME_SIZE)
+                return value_reject(why, size, "is too long; a name can have at most %d characters",
+                                    NAME_SIZE - 1);
         if (i < 0) {
                 for (size_t n = 0; n < to->config->node_count; n++)
                         known[n] = to->config->node[n].name;
@@ -28,15 +29,12 @@ static int parse_nodes(const struct config_setting *setting, const struct settin
                 const char *suggestion =
                         host >= 0 ? known[host]
                                   : config_suggest_spelling(text, known, to->config->node_count);
-                snprintf(why, size, "is not a node of this cluster%s%s%s",
-                         suggestion ? "; did you mean " : "", suggestion ? suggestion : "",
-                         suggestion ? "?" : "; add a node section for it");
-                return -EINVAL;
+                return value_reject(why, size, "is not a node of this cluster%s%s%s",
+                                    suggestion ? "; did you mean " : "", suggestion ? suggestion : "",
+                                    suggestion ? "?" : "; add a node section for it");
         }
-        if (memchr(node, i, *count)) {
-                snprintf(why, size, "is listed twice");
-                return -EINVAL;
-        }
+        if (memchr(node, i, *count))
+                return value_reject(why, size, "is listed twice");
         node[(*count)++] = (uint8_t)i;
         return 0;
 }
@@ -45,9 +43,8 @@ static void format_nodes(const struct config_setting *setting, const struct sett
                          struct value_strings *to)
 {
         const uint8_t *node = SETTING_FIELD(uint8_t, setting, from);
-        size_t count = *(const size_t *)(const void *)((const char *)from->object + setting->count_offset);
 
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < *SETTING_COUNT(setting, from); i++)
                 value_strings_add(to, "%s", from->config->node[node[i]].name);
 }
 
@@ -56,21 +53,18 @@ const struct value_type value_type_nodes = {"nodes", parse_nodes, format_nodes};
 static int parse_preferences(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
-        size_t *count = (size_t *)(void *)((char *)to->object + setting->count_offset);
-        char *end;
-        long n = strtol(text, &end, 10);
+        size_t *count = SETTING_COUNT(setting, to);
+        uint64_t n;
 
-        if (!isdigit((unsigned char)text[0]) || *end || n < setting->min || n > setting->max) {
+        if (!number_parse(text, (uint64_t)setting->min, (uint64_t)setting->max, &n)) {
                 *count = 0; /* Avoid a second error about too few values. */
-                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)setting->min,
-                         (long long)setting->max);
-                return -EINVAL;
+                return value_reject(why, size, "is not a whole number from %lld to %lld",
+                                    (long long)setting->min, (long long)setting->max);
         }
-        if (*count == NODES_MAX) {
-                snprintf(why, size,
-                         "is one value too many; specify one preference score for each entry in 'nodes'");
-                return -EINVAL;
-        }
+        if (*count == NODES_MAX)
+                return value_reject(
+                        why, size,
+                        "is one value too many; specify one preference score for each entry in 'nodes'");
         SETTING_FIELD(uint16_t, setting, to)[(*count)++] = (uint16_t)n;
         return 0;
 }
@@ -78,9 +72,7 @@ static int parse_preferences(const struct config_setting *setting, const struct 
 static void format_preferences(const struct config_setting *setting, const struct setting_target *from,
                                struct value_strings *to)
 {
-        size_t count = *(const size_t *)(const void *)((const char *)from->object + setting->count_offset);
-
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < *SETTING_COUNT(setting, from); i++)
                 value_strings_add(to, "%u", SETTING_FIELD(uint16_t, setting, from)[i]);
 }
 
@@ -93,20 +85,12 @@ static int parse_groups(const struct config_setting *setting, const struct setti
 {
         const struct config_group *g = to->object;
 
-        if (strcmp(text, g->name) == 0) {
-                snprintf(why, size, "is the name of this group itself; specify a different group");
-                return -EINVAL;
-        }
+        if (strcmp(text, g->name) == 0)
+                return value_reject(why, size, "is the name of this group itself; specify a different group");
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, SIZE_MAX, why, size);
 }
 
 const struct value_type value_type_groups = {"groups", parse_groups, config_list_format};
-
-static int parse_lag(const struct config_setting *setting, const struct setting_target *to, const char *text,
-                     char *why, size_t size)
-{
-        return value_type_span.parse(setting, to, text, why, size);
-}
 
 /* Prints `lag` only if the group has `reads`, because it has no effect otherwise. */
 static void format_lag(const struct config_setting *setting, const struct setting_target *from,
@@ -118,7 +102,7 @@ static void format_lag(const struct config_setting *setting, const struct settin
                 value_type_span.format(setting, from, to);
 }
 
-const struct value_type value_type_lag = {"a duration", parse_lag, format_lag};
+const struct value_type value_type_lag = {"a duration", value_parse_span, format_lag};
 
 /* Returns `text` without its leading spaces and tabs. */
 static const char *skip_blanks(const char *text)
@@ -146,32 +130,21 @@ static int parse_failback(const struct config_setting *setting, const struct set
                 g->policy.failback = FAILBACK_AFTER;
                 return 0;
         }
-        snprintf(why, size, "is not valid; use auto, manual or \"after 60s\"");
-        return -EINVAL;
-}
-
-static void format_prefixed_span(const char *before, span s, struct value_strings *to)
-{
-        struct {
-                span s;
-        } object = {s};
-        struct config_setting w = {.offset = 0};
-        struct value_strings t = {0};
-
-        value_type_span.format(&w, &(struct setting_target){.object = &object}, &t);
-        value_strings_add(to, "%s%s", before, t.text[0]);
-        value_strings_free(&t);
+        return value_reject(why, size, "is not valid; use auto, manual or \"after 60s\"");
 }
 
 static void format_failback(const struct config_setting *setting, const struct setting_target *from,
                             struct value_strings *to)
 {
         const struct config_group *g = from->object;
+        char text[SPAN_TEXT_SIZE];
 
         switch (g->policy.failback) {
         case FAILBACK_AUTO: value_strings_add(to, "auto"); break;
         case FAILBACK_MANUAL: value_strings_add(to, "manual"); break;
-        case FAILBACK_AFTER: format_prefixed_span("after ", g->policy.failback_after, to); break;
+        case FAILBACK_AFTER:
+                value_strings_add(to, "after %s", value_span_text(g->policy.failback_after, text));
+                break;
         }
 }
 
@@ -187,14 +160,10 @@ static int parse_restart_limit(const struct config_setting *setting, const struc
 
         if (!isdigit((unsigned char)text[0]) || end == at || strncmp(at, "in", 2) != 0 ||
             (at[2] != ' ' && at[2] != '\t') || span_parse(skip_blanks(at + 2), &g->restart_window) < 0 ||
-            g->restart_window.us == 0) {
-                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"3 in 5m\"");
-                return -EINVAL;
-        }
-        if (n > 100) {
-                snprintf(why, size, "allows too many restarts; the valid range is 0 to 100");
-                return -EINVAL;
-        }
+            g->restart_window.us == 0)
+                return value_reject(why, size, "is not valid; write NUMBER in TIME, such as \"3 in 5m\"");
+        if (n > 100)
+                return value_reject(why, size, "allows too many restarts; the valid range is 0 to 100");
         g->restart_max = (int)n;
         return 0;
 }
@@ -203,10 +172,9 @@ static void format_restart_limit(const struct config_setting *setting, const str
                                  struct value_strings *to)
 {
         const struct config_group *g = from->object;
-        char before[24];
+        char text[SPAN_TEXT_SIZE];
 
-        snprintf(before, sizeof(before), "%d in ", g->restart_max);
-        format_prefixed_span(before, g->restart_window, to);
+        value_strings_add(to, "%d in %s", g->restart_max, value_span_text(g->restart_window, text));
 }
 
 const struct value_type value_type_restart_limit = {"a rate", parse_restart_limit, format_restart_limit};

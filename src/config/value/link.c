@@ -27,20 +27,15 @@ static int parse_serial_spec(const char *text, struct config_serial *s, char *wh
         char *rest = copy;
 
         *s = (struct config_serial){.baud = SERIAL_BAUD, .peer = -1};
-        if (unicode_has_confusable(text, trap)) {
-                snprintf(why, size, "contains a misleading character: %s", trap);
-                return -EINVAL;
-        }
-        if (!text_copy(copy, sizeof(copy), text)) {
-                snprintf(why, size, "is too long; the format is \"DEVICE [BAUD] [NODE]\"");
-                return -EINVAL;
-        }
+        if (unicode_has_confusable(text, trap))
+                return value_reject(why, size, "contains a misleading character: %s", trap);
+        if (!text_copy(copy, sizeof(copy), text))
+                return value_reject(why, size, "is too long; the format is \"DEVICE [BAUD] [NODE]\"");
         const char *device = strsep(&rest, " \t");
-        if (device[0] != '/' || !text_copy(s->device, sizeof(s->device), device)) {
-                snprintf(why, size,
-                         "does not start with a device path; write, for example, \"/dev/ttyS0 115200\"");
-                return -EINVAL;
-        }
+        if (device[0] != '/' || !text_copy(s->device, sizeof(s->device), device))
+                return value_reject(
+                        why, size,
+                        "does not start with a device path; write, for example, \"/dev/ttyS0 115200\"");
         for (const char *w; (w = strsep(&rest, " \t"));) {
                 if (w[0] == '\0')
                         continue;
@@ -48,17 +43,15 @@ static int parse_serial_spec(const char *text, struct config_serial *s, char *wh
                         s->baud = atoi(w);
                 } else if (s->peer_name[0] != '\0' || !text_is_valid_name(w) ||
                            !text_copy(s->peer_name, sizeof(s->peer_name), w)) {
-                        snprintf(why, size,
-                                 "has an unexpected field; the format is \"DEVICE [BAUD] [NODE]\"");
-                        return -EINVAL;
+                        return value_reject(
+                                why, size, "has an unexpected field; the format is \"DEVICE [BAUD] [NODE]\"");
                 }
         }
-        if (!is_valid_baud_rate(s->baud)) {
-                snprintf(why, size,
-                         "has an unsupported baud rate; use a standard rate such as 9600, 19200, 38400, "
-                         "57600 or 115200");
-                return -EINVAL;
-        }
+        if (!is_valid_baud_rate(s->baud))
+                return value_reject(
+                        why, size,
+                        "has an unsupported baud rate; use a standard rate such as 9600, 19200, 38400, "
+                        "57600 or 115200");
         return 0;
 }
 
@@ -71,17 +64,13 @@ static int parse_serial_lines(const struct config_setting *setting, const struct
         if (parse_serial_spec(text, &s, why, size) < 0)
                 return -EINVAL;
         for (size_t i = 0; i < n->serial_count; i++)
-                if (strcmp(n->serial[i].device, s.device) == 0) {
-                        snprintf(why, size,
-                                 "uses a device that is already listed; each serial line requires its own "
-                                 "device");
-                        return -EINVAL;
-                }
-        if (n->serial_count == (size_t)setting->max) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)setting->max);
-                return -EINVAL;
-        }
+                if (strcmp(n->serial[i].device, s.device) == 0)
+                        return value_reject(
+                                why, size,
+                                "uses a device that is already listed; each serial line requires its own "
+                                "device");
+        if (n->serial_count == (size_t)setting->max)
+                return value_reject_excess(why, size, (size_t)setting->max);
         n->serial[n->serial_count++] = s;
         return 0;
 }
@@ -107,17 +96,13 @@ static int parse_broadcasts(const struct config_setting *setting, const struct s
         uint8_t bits;
 
         if (!strchr(text, '/') || ip_parse_prefix(text, &ip, &bits) < 0 || ip.family != AF_INET ||
-            bits == 0 || bits > 30) {
-                snprintf(why, size,
-                         "is not an IPv4 address with a prefix length of 1 to 30; write the node's own "
-                         "address (not the broadcast address), as in 192.168.7.1/24");
-                return -EINVAL;
-        }
-        if (n->broadcast_count == (size_t)setting->max) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)setting->max);
-                return -EINVAL;
-        }
+            bits == 0 || bits > 30)
+                return value_reject(
+                        why, size,
+                        "is not an IPv4 address with a prefix length of 1 to 30; write the node's own "
+                        "address (not the broadcast address), as in 192.168.7.1/24");
+        if (n->broadcast_count == (size_t)setting->max)
+                return value_reject_excess(why, size, (size_t)setting->max);
         n->broadcast_bits[n->broadcast_count] = bits;
         n->broadcast[n->broadcast_count++] = ip;
         return 0;
@@ -136,12 +121,6 @@ static void format_broadcasts(const struct config_setting *setting, const struct
 const struct value_type value_type_broadcasts = {"addresses with a prefix length", parse_broadcasts,
                                                  format_broadcasts};
 
-static int parse_multicast_ttl(const struct config_setting *setting, const struct setting_target *to,
-                               const char *text, char *why, size_t size)
-{
-        return value_type_int.parse(setting, to, text, why, size);
-}
-
 /* Prints the TTL only if a node uses multicast, because it has no effect otherwise. */
 static void format_multicast_ttl(const struct config_setting *setting, const struct setting_target *from,
                                  struct value_strings *to)
@@ -153,4 +132,4 @@ static void format_multicast_ttl(const struct config_setting *setting, const str
                 }
 }
 
-const struct value_type value_type_multicast_ttl = {"a number", parse_multicast_ttl, format_multicast_ttl};
+const struct value_type value_type_multicast_ttl = {"a number", value_parse_int, format_multicast_ttl};

@@ -14,10 +14,9 @@ static int parse_endpoints(const struct config_setting *setting, const struct se
 {
         const char *host = strstr(text, "://");
 
-        if ((strncmp(text, "http://", 7) != 0 && strncmp(text, "https://", 8) != 0) || !host[3]) {
-                snprintf(why, size, "is not a valid endpoint; write, for example, https://10.0.0.9:2379");
-                return -EINVAL;
-        }
+        if ((strncmp(text, "http://", 7) != 0 && strncmp(text, "https://", 8) != 0) || !host[3])
+                return value_reject(why, size,
+                                    "is not a valid endpoint; write, for example, https://10.0.0.9:2379");
         if (config_is_strict() && !url_host_is_valid(host + 3, why, size))
                 return -EINVAL;
         return config_list_add(SETTING_FIELD(char **, setting, to), text, SIZE_MAX, why, size);
@@ -31,25 +30,16 @@ static int parse_fence_agent(const struct config_setting *setting, const struct 
 {
         const char *plugin = fence_agent_plugin(text);
 
-        if (plugin && !fence_plugin_name_is_valid(plugin)) {
-                snprintf(
+        if (plugin && !fence_plugin_name_is_valid(plugin))
+                return value_reject(
                         why, size,
                         "is not a valid STONITH plugin; write stonith: and a name that 'stonith -L' lists, such as stonith:external/ipmi");
-                return -EINVAL;
-        }
-        if (!plugin && (text[0] == '\0' || strpbrk(text, " \t") || (text[0] != '/' && strchr(text, '/')))) {
-                snprintf(why, size,
-                         "is not a valid fence agent; use a program name, such as fence_ipmilan, or an "
-                         "absolute path");
-                return -EINVAL;
-        }
+        if (!plugin && (text[0] == '\0' || strpbrk(text, " \t") || (text[0] != '/' && strchr(text, '/'))))
+                return value_reject(
+                        why, size,
+                        "is not a valid fence agent; use a program name, such as fence_ipmilan, or an "
+                        "absolute path");
         return value_type_text.parse(setting, to, text, why, size);
 }
 
-static void format_fence_agent(const struct config_setting *setting, const struct setting_target *from,
-                               struct value_strings *to)
-{
-        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
-}
-
-const struct value_type value_type_fence_agent = {"a fence agent", parse_fence_agent, format_fence_agent};
+const struct value_type value_type_fence_agent = {"a fence agent", parse_fence_agent, value_format_text};

@@ -1,6 +1,7 @@
 /* Parses and formats the values of settings in `watch` sections (service monitoring) and `alert` sections. */
 #include "config/schema/schema.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
@@ -25,21 +26,19 @@ static int parse_hosts(const struct config_setting *setting, const struct settin
         while (isalnum((unsigned char)text[n]) || (n > 0 && text[n] != '\0' && strchr(".-_", text[n])) ||
                text[n] == ':')
                 n++;
-        if (text[n] != '\0' || n == 0 || n > 63) {
-                snprintf(why, size,
-                         "is not a valid host; use an IP address or a host name of at most 63 characters");
-                return -EINVAL;
-        }
+        if (text[n] != '\0' || n == 0 || n > 63)
+                return value_reject(
+                        why, size,
+                        "is not a valid host; use an IP address or a host name of at most 63 characters");
         struct ip ip;
         bool in_numbers = strchr(text, ':') || text[strspn(text, "0123456789.")] == '\0';
-        if (in_numbers && ip_parse(text, &ip) < 0) {
-                snprintf(why, size,
-                         strchr(text, ':') && strchr(text, ':') == strrchr(text, ':')
-                                 ? "includes a port; remove the port from the host, and set the port in the "
-                                   "check section, as in port = 80"
-                                 : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
-                return -EINVAL;
-        }
+        if (in_numbers && ip_parse(text, &ip) < 0)
+                return value_reject(
+                        why, size,
+                        strchr(text, ':') && strchr(text, ':') == strrchr(text, ':')
+                                ? "includes a port; remove the port from the host, and set the port in the "
+                                  "check section, as in port = 80"
+                                : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
                                       size);
 }
@@ -51,10 +50,9 @@ const struct value_type value_type_hosts = {"hosts", parse_hosts, config_list_fo
 static int parse_string_list_item(const struct config_setting *setting, const struct setting_target *to,
                                   const char *text, char *why, size_t size)
 {
-        if (text[0] == '\0' || strlen(text) >= (size_t)setting->max) {
-                snprintf(why, size, "is empty or longer than %lld characters", (long long)setting->max - 1);
-                return -EINVAL;
-        }
+        if (text[0] == '\0' || strlen(text) >= (size_t)setting->max)
+                return value_reject(why, size, "is empty or longer than %lld characters",
+                                    (long long)setting->max - 1);
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, STRING_LIST_MAX, why, size);
 }
 
@@ -63,11 +61,10 @@ const struct value_type value_type_string_list = {"texts", parse_string_list_ite
 static int parse_names(const struct config_setting *setting, const struct setting_target *to,
                        const char *text, char *why, size_t size)
 {
-        if (!text_is_valid_name(text) || strlen(text) >= NAME_SIZE) {
-                snprintf(why, size, "is not a valid name; use up to %d letters, digits, '.', '_' and '-'",
-                         NAME_SIZE - 1);
-                return -EINVAL;
-        }
+        if (!text_is_valid_name(text) || strlen(text) >= NAME_SIZE)
+                return value_reject(why, size,
+                                    "is not a valid name; use up to %d letters, digits, '.', '_' and '-'",
+                                    NAME_SIZE - 1);
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, (size_t)setting->max, why,
                                       size);
 }
@@ -81,11 +78,10 @@ static int parse_service_reference(const struct config_setting *setting, const s
 {
         const char *colon = strchr(text, ':');
 
-        if (!colon || colon == text || colon[1] == '\0' || colon[1] == '@' || strlen(text) >= 160) {
-                snprintf(why, size,
-                         "is not a valid service reference; write WATCH:SERVICE or WATCH:SERVICE@HOST");
-                return -EINVAL;
-        }
+        if (!colon || colon == text || colon[1] == '\0' || colon[1] == '@' || strlen(text) >= 160)
+                return value_reject(
+                        why, size,
+                        "is not a valid service reference; write WATCH:SERVICE or WATCH:SERVICE@HOST");
         return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, STRING_LIST_MAX, why, size);
 }
 
@@ -95,13 +91,10 @@ const struct value_type value_type_service_refs = {"watched services", parse_ser
 static int parse_periods(const struct config_setting *setting, const struct setting_target *to,
                          const char *text, char *why, size_t size)
 {
-        size_t *count = SETTING_SECOND_FIELD(size_t, setting, to);
+        size_t *count = SETTING_COUNT(setting, to);
 
-        if (*count == PERIODS_MAX) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
-                         PERIODS_MAX);
-                return -EINVAL;
-        }
+        if (*count == PERIODS_MAX)
+                return value_reject_excess(why, size, PERIODS_MAX);
         int error = period_parse(text, &SETTING_FIELD(struct config_period, setting, to)[*count], why, size);
         *count += error == 0;
         return error;
@@ -112,7 +105,7 @@ static void format_periods(const struct config_setting *setting, const struct se
 {
         char text[PERIOD_TEXT_SIZE];
 
-        for (size_t i = 0; i < *SETTING_SECOND_FIELD(size_t, setting, from); i++)
+        for (size_t i = 0; i < *SETTING_COUNT(setting, from); i++)
                 value_strings_add(
                         to, "%s",
                         period_format(&SETTING_FIELD(struct config_period, setting, from)[i], text));
@@ -130,10 +123,8 @@ static int parse_watch_placement(const struct config_setting *setting, const str
         watch->group[0] = '\0';
         if (strcmp(text, "leader") == 0)
                 return 0;
-        if (sscanf(text, "group%*[ \t]%31s%c", group, &end) != 1) {
-                snprintf(why, size, "is not valid; use leader or \"group NAME\"");
-                return -EINVAL;
-        }
+        if (sscanf(text, "group%*[ \t]%31s%c", group, &end) != 1)
+                return value_reject(why, size, "is not valid; use leader or \"group NAME\"");
         strcpy(watch->group, group);
         return 0;
 }
@@ -151,16 +142,6 @@ static void format_watch_placement(const struct config_setting *setting, const s
 
 const struct value_type value_type_watch_placement = {"leader or \"group NAME\"", parse_watch_placement,
                                                       format_watch_placement};
-
-static void format_duration_with_prefix(const char *before, span s, struct value_strings *to)
-{
-        struct config_setting w = {.offset = 0};
-        struct value_strings t = {0};
-
-        value_type_span.format(&w, &(struct setting_target){.object = &s}, &t);
-        value_strings_add(to, "%s%s", before, t.text[0]);
-        value_strings_free(&t);
-}
 
 /* Parses a rate such as "6 in 10m". Returns 0 or -EINVAL. The caller checks the range of the number. */
 static int parse_count_and_window(const char *text, long *ret_n, span *ret_window)
@@ -181,36 +162,33 @@ static int parse_alert_threshold(const struct config_setting *setting, const str
                                  const char *text, char *why, size_t size)
 {
         struct config_alert *a = to->object;
-        char *end;
+        uint64_t count;
         long n;
         span after, window;
 
         if (parse_count_and_window(text, &n, &window) == 0) {
-                if (n < 1 || n > ALERT_AFTER_COUNT_MAX) {
-                        snprintf(why, size,
-                                 "is out of range; in a rate of the form \"NUMBER in TIME\", the number must "
-                                 "be 1 to %d",
-                                 ALERT_AFTER_COUNT_MAX);
-                        return -EINVAL;
-                }
+                if (n < 1 || n > ALERT_AFTER_COUNT_MAX)
+                        return value_reject(
+                                why, size,
+                                "is out of range; in a rate of the form \"NUMBER in TIME\", the number must "
+                                "be 1 to %d",
+                                ALERT_AFTER_COUNT_MAX);
                 a->after_count = (int)n;
                 a->after_window = window;
                 a->after = SPAN_ZERO;
                 return 0;
         }
-        n = strtol(text, &end, 10);
         a->after_window = SPAN_ZERO;
-        if (isdigit((unsigned char)text[0]) && *end == '\0' && n >= 1 && n <= 1000) {
-                a->after_count = (int)n;
+        if (number_parse(text, 1, 1000, &count)) {
+                a->after_count = (int)count;
                 a->after = SPAN_ZERO;
                 return 0;
         }
-        if (span_parse(text, &after) < 0 || after.us <= 0 || after.us > 365 * 86400000000LL) {
-                snprintf(why, size,
-                         "is not valid; use a number of failures (1 to 1000), a duration such as 5m, or a "
-                         "rate such as \"3 in 30m\"");
-                return -EINVAL;
-        }
+        if (span_parse(text, &after) < 0 || after.us <= 0 || after.us > 365 * 86400000000LL)
+                return value_reject(
+                        why, size,
+                        "is not valid; use a number of failures (1 to 1000), a duration such as 5m, or a "
+                        "rate such as \"3 in 30m\"");
         a->after_count = 0;
         a->after = after;
         return 0;
@@ -221,15 +199,14 @@ static void format_alert_threshold(const struct config_setting *setting, const s
 {
         const struct config_alert *a = from->object;
 
-        char before[24];
+        char text[SPAN_TEXT_SIZE];
 
-        snprintf(before, sizeof(before), "%d in ", a->after_count);
         if (a->after_window.us)
-                format_duration_with_prefix(before, a->after_window, to);
+                value_strings_add(to, "%d in %s", a->after_count, value_span_text(a->after_window, text));
         else if (a->after_count)
                 value_strings_add(to, "%d", a->after_count);
         else
-                format_duration_with_prefix("", a->after, to);
+                value_strings_add(to, "%s", value_span_text(a->after, text));
 }
 
 const struct value_type value_type_alert_threshold = {"a number or a duration", parse_alert_threshold,
@@ -243,15 +220,12 @@ static int parse_rate(const struct config_setting *setting, const struct setting
         long n;
         span window;
 
-        if (parse_count_and_window(text, &n, &window) < 0) {
-                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"",
-                         setting->default_value);
-                return -EINVAL;
-        }
-        if (n < 1 || n > setting->max) {
-                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)setting->max);
-                return -EINVAL;
-        }
+        if (parse_count_and_window(text, &n, &window) < 0)
+                return value_reject(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"",
+                                    setting->default_value);
+        if (n < 1 || n > setting->max)
+                return value_reject(why, size, "is out of range; the number must be 1 to %lld",
+                                    (long long)setting->max);
         *SETTING_FIELD(int, setting, to) = (int)n;
         *SETTING_SECOND_FIELD(span, setting, to) = window;
         return 0;
@@ -260,10 +234,10 @@ static int parse_rate(const struct config_setting *setting, const struct setting
 static void format_rate(const struct config_setting *setting, const struct setting_target *from,
                         struct value_strings *to)
 {
-        char before[24];
+        char text[SPAN_TEXT_SIZE];
 
-        snprintf(before, sizeof(before), "%d in ", *SETTING_FIELD(int, setting, from));
-        format_duration_with_prefix(before, *SETTING_SECOND_FIELD(span, setting, from), to);
+        value_strings_add(to, "%d in %s", *SETTING_FIELD(int, setting, from),
+                          value_span_text(*SETTING_SECOND_FIELD(span, setting, from), text));
 }
 
 const struct value_type value_type_rate = {"a rate", parse_rate, format_rate};
@@ -329,13 +303,8 @@ static int parse_recipients(const struct config_setting *setting, const struct s
                        : value_type_string_list.parse(setting, to, text, why, size);
 }
 
-static void format_recipients(const struct config_setting *setting, const struct setting_target *from,
-                              struct value_strings *to)
-{
-        value_type_string_list.format(setting, from, to);
-}
-
-const struct value_type value_type_mail_recipients = {"email addresses", parse_recipients, format_recipients};
+const struct value_type value_type_mail_recipients = {"email addresses", parse_recipients,
+                                                      config_list_format};
 
 static int parse_sender(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
@@ -345,33 +314,20 @@ static int parse_sender(const struct config_setting *setting, const struct setti
                        : value_type_text.parse(setting, to, text, why, size);
 }
 
-static void format_sender(const struct config_setting *setting, const struct setting_target *from,
-                          struct value_strings *to)
-{
-        value_type_text.format(setting, from, to);
-}
-
-const struct value_type value_type_mail_sender = {"an email address", parse_sender, format_sender};
+const struct value_type value_type_mail_sender = {"an email address", parse_sender, value_format_text};
 
 static int parse_mail_server(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
         size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) == 0 ? 8 : 0;
 
-        if (scheme == 0 || text[scheme] == '\0' || strpbrk(text + scheme, "/@ \t")) {
-                snprintf(why, size,
-                         "is not a valid mail server; write smtp://HOST[:PORT] or smtps://HOST[:PORT]");
-                return -EINVAL;
-        }
+        if (scheme == 0 || text[scheme] == '\0' || strpbrk(text + scheme, "/@ \t"))
+                return value_reject(
+                        why, size,
+                        "is not a valid mail server; write smtp://HOST[:PORT] or smtps://HOST[:PORT]");
         if (config_is_strict() && !url_host_is_valid(text + scheme, why, size))
                 return -EINVAL;
         return value_type_text.parse(setting, to, text, why, size);
 }
 
-static void format_mail_server(const struct config_setting *setting, const struct setting_target *from,
-                               struct value_strings *to)
-{
-        value_strings_add(to, "%s", SETTING_FIELD(char, setting, from));
-}
-
-const struct value_type value_type_mail_server = {"a mail server", parse_mail_server, format_mail_server};
+const struct value_type value_type_mail_server = {"a mail server", parse_mail_server, value_format_text};
