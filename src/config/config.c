@@ -421,10 +421,6 @@ static struct config *build_and_validate(struct config_tree *t, const char *path
         return c;
 }
 
-static void ignore_error(void *user, const char *file, int line, const char *text)
-{
-}
-
 struct config *config_load(const char *path, config_error_fn *on_error, void *user)
 {
         struct config_tree t;
@@ -442,7 +438,7 @@ struct config *config_load_lenient(const char *path, config_error_fn *on_error, 
         if (c)
                 return c;
         config_set_strict(false);
-        c = config_load(path, ignore_error, NULL);
+        c = config_load(path, NULL, NULL);
         config_set_strict(true);
         return c;
 }

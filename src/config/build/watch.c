@@ -4,6 +4,7 @@
 #include "config/build/build_internal.h"
 
 #include "base/text.h"
+#include "config/parser/syntax_tree.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,9 +34,7 @@ static char *expand_placeholders(const char *text, const char *host, const char 
 
         if (!at)
                 return expand_port_placeholder(config_xstrdup(text), port);
-        FILE *to = open_memstream(&result, &size);
-        if (!to)
-                abort();
+        FILE *to = config_xopen_memstream(&result, &size);
         for (; (at = strstr(text, HOST_PLACEHOLDER)); text = at + strlen(HOST_PLACEHOLDER)) {
                 bool brackets = url && strchr(host, ':') && (at == text || at[-1] != '[');
                 fprintf(to, "%.*s%s%s%s", (int)(at - text), text, brackets ? "[" : "", host,
@@ -118,11 +117,9 @@ char *config_format_check_template(const struct config_entry *check, const struc
         struct setting_target from = {.object = (void *)built, .config = c};
         char *result = NULL;
         size_t size;
-        FILE *to = open_memstream(&result, &size);
+        FILE *to = config_xopen_memstream(&result, &size);
         const struct config_setting *w;
 
-        if (!to)
-                abort();
         for (size_t i = 0; (w = schema_next_setting("check", check->title, &i));) {
                 const struct config_entry *setting = config_entry_find(check, w->name);
                 /* Omit a setting that the user did not write, and that was set to the monitored host's

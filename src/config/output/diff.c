@@ -1,13 +1,30 @@
 /* Compares two configurations section by section, and decides which changes a running cluster can reload. */
 #include "config/output/diff.h"
 
+#include "base/cleanup.h"
+#include "base/parse.h"
 #include "config/node_overrides.h"
 #include "config/output/print_internal.h"
 #include "config/output/secret.h"
 #include "config/resource_type.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define TARGET(section, configuration) (&(struct setting_target){(void *)(section), configuration})
+
+/* Prints one difference unless `to` is NULL. Returns 1, which the caller adds to its count. */
+__attribute__((format(printf, 2, 3))) static int report_change(FILE *to, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        if (to)
+                vfprintf(to, format, args);
+        va_end(args);
+        return 1;
+}
 
 /* Prints one changed setting. Secrets are masked, because the line is shown on terminals and logged. */
 static void print_setting_change(const struct config_setting *setting, const char *old, const char *fresh,
@@ -49,19 +66,15 @@ static int diff_settings(const char *section, const char *kind, const struct set
         return count;
 }
 
-static struct setting_target make_setting_target(const void *object, const struct config *c)
-{
-        return (struct setting_target){.object = (void *)object, .config = c};
-}
-
 static int diff_resource(const struct config_resource *a, const struct config_resource *b, const char *who,
                          FILE *to)
 {
         bool directors = a->kind == RESOURCE_DIRECTOR;
-        struct setting_target x = make_setting_target(directors ? (const void *)a->director : a, NULL),
-                              y = make_setting_target(directors ? (const void *)b->director : b, NULL);
+        const void *x = directors ? (const void *)a->director : a;
+        const void *y = directors ? (const void *)b->director : b;
 
-        int count = diff_settings(config_resource_type_name(a->kind), NULL, &x, &y, who, to);
+        int count = diff_settings(config_resource_type_name(a->kind), NULL, TARGET(x, NULL), TARGET(y, NULL),
+                                  who, to);
 
         if (resource_type_of(a)->compare_extra)
                 count += resource_type_of(a)->compare_extra(a, b, who, to);
@@ -96,14 +109,6 @@ static const struct config_check *find_check(const struct check_list *in, const 
         return NULL;
 }
 
-static int print_resource_change(FILE *to, const char *group, const char *kind, const char *name,
-                                 const char *what)
-{
-        if (to)
-                fprintf(to, "group %s: %s %s %s\n", group, kind, name, what);
-        return 1;
-}
-
 /* Reports a change in the start order of the resources that both groups have. */
 static int diff_start_order(const struct config_group *a, const struct config_group *b, FILE *to)
 {
@@ -114,8 +119,8 @@ static int diff_start_order(const struct config_group *a, const struct config_gr
                 if (!old)
                         continue;
                 if (last && old < last)
-                        return print_resource_change(to, b->name, config_resource_type_name(old->kind),
-                                                     old->name, "moved in the start order");
+                        return report_change(to, "group %s: %s %s moved in the start order\n", b->name,
+                                             config_resource_type_name(old->kind), old->name);
                 last = old;
         }
         return 0;
@@ -128,16 +133,16 @@ static int diff_resources(const struct config_group *a, const struct config_grou
 
         for (size_t i = 0; i < a->resource_count; i++)
                 if (!find_resource(b, &a->resource[i]))
-                        count += print_resource_change(to, a->name,
-                                                       config_resource_type_name(a->resource[i].kind),
-                                                       a->resource[i].name, "removed");
+                        count += report_change(to, "group %s: %s %s removed\n", a->name,
+                                               config_resource_type_name(a->resource[i].kind),
+                                               a->resource[i].name);
         for (size_t i = 0; i < b->resource_count; i++) {
                 const struct config_resource *r = &b->resource[i], *old = find_resource(a, r);
                 snprintf(who, sizeof(who), "group %s, %s %s", b->name, config_resource_type_name(r->kind),
                          r->name);
                 if (!old)
-                        count += print_resource_change(to, b->name, config_resource_type_name(r->kind),
-                                                       r->name, "added");
+                        count += report_change(to, "group %s: %s %s added\n", b->name,
+                                               config_resource_type_name(r->kind), r->name);
                 else
                         count += diff_resource(old, r, who, to);
         }
@@ -151,23 +156,17 @@ static int diff_checks(const struct check_list *a, const struct check_list *b, c
         int count = 0;
 
         for (size_t i = 0; i < a->count; i++)
-                if (!find_check(b, &a->check[i])) {
-                        if (to)
-                                fprintf(to, "%s: check %s removed\n", owner, a->check[i].name);
-                        count++;
-                }
+                if (!find_check(b, &a->check[i]))
+                        count += report_change(to, "%s: check %s removed\n", owner, a->check[i].name);
         for (size_t i = 0; i < b->count; i++) {
                 const struct config_check *check = &b->check[i], *old = find_check(a, check);
                 if (!old) {
-                        if (to)
-                                fprintf(to, "%s: check %s added\n", owner, check->name);
-                        count++;
+                        count += report_change(to, "%s: check %s added\n", owner, check->name);
                         continue;
                 }
-                struct setting_target x = make_setting_target(old, NULL),
-                                      y = make_setting_target(check, NULL);
                 snprintf(who, sizeof(who), "%s, check %s", owner, check->name);
-                count += diff_settings("check", config_check_type_name(check->type), &x, &y, who, to);
+                count += diff_settings("check", config_check_type_name(check->type), TARGET(old, NULL),
+                                       TARGET(check, NULL), who, to);
         }
         return count;
 }
@@ -175,11 +174,10 @@ static int diff_checks(const struct check_list *a, const struct check_list *b, c
 static int diff_group(const struct config *a, const struct config_group *x, const struct config *b,
                       const struct config_group *y, FILE *to)
 {
-        struct setting_target from = make_setting_target(x, a), with = make_setting_target(y, b);
         char who[64];
 
         snprintf(who, sizeof(who), "group %s", x->name);
-        return diff_settings("group", NULL, &from, &with, who, to) + diff_resources(x, y, to) +
+        return diff_settings("group", NULL, TARGET(x, a), TARGET(y, b), who, to) + diff_resources(x, y, to) +
                diff_checks(&(struct check_list){x->check, x->check_count},
                            &(struct check_list){y->check, y->check_count}, who, to);
 }
@@ -217,20 +215,16 @@ static int diff_alerts(const struct config *a, const struct config *b, FILE *to)
         for (size_t i = 0; i < a->alert_count; i++) {
                 const struct config_alert *old = &a->alert[i], *fresh = find_alert(b, old->name);
                 snprintf(who, sizeof(who), "alert %s", old->name);
-                if (!fresh || fresh->type != old->type) {
-                        fprintf(to, "%s: removed\n", who);
-                        count++;
-                        continue;
-                }
-                struct setting_target x = make_setting_target(old, a), y = make_setting_target(fresh, b);
-                count += diff_settings("alert", config_alert_type_name(old->type), &x, &y, who, to);
+                if (!fresh || fresh->type != old->type)
+                        count += report_change(to, "%s: removed\n", who);
+                else
+                        count += diff_settings("alert", config_alert_type_name(old->type), TARGET(old, a),
+                                               TARGET(fresh, b), who, to);
         }
         for (size_t i = 0; i < b->alert_count; i++) {
                 const struct config_alert *old = find_alert(a, b->alert[i].name);
-                if (!old || old->type != b->alert[i].type) {
-                        fprintf(to, "alert %s: added\n", b->alert[i].name);
-                        count++;
-                }
+                if (!old || old->type != b->alert[i].type)
+                        count += report_change(to, "alert %s: added\n", b->alert[i].name);
         }
         return count;
 }
@@ -256,21 +250,16 @@ static int diff_services(const struct config *a, const struct config_watch *x, c
                 const struct config_service *fresh =
                         find_by_name(y->service, y->service_count, sizeof(*old), old->name);
                 snprintf(who, sizeof(who), "watch %s, service %s", x->name, old->name);
-                if (!fresh || !has_same_checks(old, fresh)) {
-                        fprintf(to, "%s: %s\n", who, fresh ? "checks changed" : "removed");
-                        count++;
-                }
+                if (!fresh || !has_same_checks(old, fresh))
+                        count += report_change(to, "%s: %s\n", who, fresh ? "checks changed" : "removed");
                 if (!fresh)
                         continue;
-                struct setting_target from = make_setting_target(old, a),
-                                      with = make_setting_target(fresh, b);
-                count += diff_settings("watch service", NULL, &from, &with, who, to);
+                count += diff_settings("watch service", NULL, TARGET(old, a), TARGET(fresh, b), who, to);
         }
         for (size_t i = 0; i < y->service_count; i++)
-                if (!find_by_name(x->service, x->service_count, sizeof(*x->service), y->service[i].name)) {
-                        fprintf(to, "watch %s, service %s: added\n", y->name, y->service[i].name);
-                        count++;
-                }
+                if (!find_by_name(x->service, x->service_count, sizeof(*x->service), y->service[i].name))
+                        count += report_change(to, "watch %s, service %s: added\n", y->name,
+                                               y->service[i].name);
         return count;
 }
 
@@ -284,20 +273,15 @@ static int diff_watches(const struct config *a, const struct config *b, FILE *to
                 int w = config_find_watch(b, old->name);
                 snprintf(who, sizeof(who), "watch %s", old->name);
                 if (w < 0) {
-                        fprintf(to, "%s: removed\n", who);
-                        count++;
+                        count += report_change(to, "%s: removed\n", who);
                         continue;
                 }
-                struct setting_target x = make_setting_target(old, a),
-                                      y = make_setting_target(&b->watch[w], b);
-                count += diff_settings("watch", NULL, &x, &y, who, to);
+                count += diff_settings("watch", NULL, TARGET(old, a), TARGET(&b->watch[w], b), who, to);
                 count += diff_services(a, old, b, &b->watch[w], to);
         }
         for (size_t i = 0; i < b->watch_count; i++)
-                if (config_find_watch(a, b->watch[i].name) < 0) {
-                        fprintf(to, "watch %s: added\n", b->watch[i].name);
-                        count++;
-                }
+                if (config_find_watch(a, b->watch[i].name) < 0)
+                        count += report_change(to, "watch %s: added\n", b->watch[i].name);
         return count;
 }
 
@@ -310,21 +294,16 @@ static int diff_nodes(const struct config *a, const struct config *b, FILE *to)
                 int n = config_find_node(b, a->node[i].name);
                 snprintf(who, sizeof(who), "node %s", a->node[i].name);
                 if (n < 0) {
-                        fprintf(to, "%s: removed\n", who);
-                        count++;
+                        count += report_change(to, "%s: removed\n", who);
                         continue;
                 }
-                struct setting_target x = make_setting_target(&a->node[i], a),
-                                      y = make_setting_target(&b->node[n], b);
-                count += diff_settings("node", NULL, &x, &y, who, to);
+                count += diff_settings("node", NULL, TARGET(&a->node[i], a), TARGET(&b->node[n], b), who, to);
                 count += diff_checks(&(struct check_list){a->node[i].check, a->node[i].check_count},
                                      &(struct check_list){b->node[n].check, b->node[n].check_count}, who, to);
         }
         for (size_t i = 0; i < b->node_count; i++)
-                if (config_find_node(a, b->node[i].name) < 0) {
-                        fprintf(to, "node %s: added\n", b->node[i].name);
-                        count++;
-                }
+                if (config_find_node(a, b->node[i].name) < 0)
+                        count += report_change(to, "node %s: added\n", b->node[i].name);
         return count;
 }
 
@@ -344,29 +323,22 @@ static int diff_fence_devices(const struct config *a, const struct config *b, FI
         for (size_t i = 0; i < a->fence_count; i++) {
                 const struct config_fence *fresh = find_fence(b, a->fence[i].name);
                 snprintf(who, sizeof(who), "fence %s", a->fence[i].name);
-                if (!fresh) {
-                        fprintf(to, "%s: removed\n", who);
-                        count++;
-                        continue;
-                }
-                struct setting_target x = make_setting_target(&a->fence[i], a),
-                                      y = make_setting_target(fresh, b);
-                count += diff_settings("fence", NULL, &x, &y, who, to);
+                if (!fresh)
+                        count += report_change(to, "%s: removed\n", who);
+                else
+                        count += diff_settings("fence", NULL, TARGET(&a->fence[i], a), TARGET(fresh, b), who,
+                                               to);
         }
         for (size_t i = 0; i < b->fence_count; i++)
-                if (!find_fence(a, b->fence[i].name)) {
-                        fprintf(to, "fence %s: added\n", b->fence[i].name);
-                        count++;
-                }
+                if (!find_fence(a, b->fence[i].name))
+                        count += report_change(to, "fence %s: added\n", b->fence[i].name);
         return count;
 }
 
 static int diff_web(const struct config *a, const struct config *b, FILE *to)
 {
-        struct setting_target x = make_setting_target(&a->web, a), y = make_setting_target(&b->web, b);
-
         if (a->web.present && b->web.present)
-                return diff_settings("web", NULL, &x, &y, "web", to);
+                return diff_settings("web", NULL, TARGET(&a->web, a), TARGET(&b->web, b), "web", to);
         if (a->web.present != b->web.present)
                 fprintf(to, "web: %s\n", b->web.present ? "added" : "removed");
         return a->web.present != b->web.present;
@@ -380,47 +352,35 @@ static bool has_same_timing(const struct config *a, const struct config *b)
 
 int config_diff(const struct config *old, const struct config *fresh, FILE *to)
 {
-        struct setting_target x = make_setting_target(old, old), y = make_setting_target(fresh, fresh);
-        int count = diff_settings("cluster", NULL, &x, &y, "cluster", to);
+        int count = diff_settings("cluster", NULL, TARGET(old, old), TARGET(fresh, fresh), "cluster", to);
 
         if (old->timing_unset != fresh->timing_unset &&
             /* Do not print this message if the timing values differ too, because diff_settings() has then
              * printed them. */
-            has_same_timing(old, fresh)) {
-                fprintf(to, "cluster: heartbeat and dead are %s\n",
-                        fresh->timing_unset ? "no longer set explicitly" : "now set explicitly");
-                count++;
-        }
-        if (strcmp(old->cluster, fresh->cluster) != 0) {
-                fprintf(to, "cluster: name %s -> %s\n", old->cluster, fresh->cluster);
-                count++;
-        }
+            has_same_timing(old, fresh))
+                count += report_change(to, "cluster: heartbeat and dead are %s\n",
+                                       fresh->timing_unset ? "no longer set explicitly"
+                                                           : "now set explicitly");
+        if (strcmp(old->cluster, fresh->cluster) != 0)
+                count += report_change(to, "cluster: name %s -> %s\n", old->cluster, fresh->cluster);
         count += diff_nodes(old, fresh, to);
-        if (old->arbiter.type != fresh->arbiter.type) {
-                fprintf(to, "arbiter: %s -> %s\n", config_arbiter_type_name(old->arbiter.type),
-                        config_arbiter_type_name(fresh->arbiter.type));
-                count++;
-        }
-        x.object = (void *)&old->arbiter;
-        y.object = (void *)&fresh->arbiter;
-        count += diff_settings("arbiter", config_arbiter_type_name(fresh->arbiter.type), &x, &y, "arbiter",
-                               to);
+        if (old->arbiter.type != fresh->arbiter.type)
+                count += report_change(to, "arbiter: %s -> %s\n", config_arbiter_type_name(old->arbiter.type),
+                                       config_arbiter_type_name(fresh->arbiter.type));
+        count += diff_settings("arbiter", config_arbiter_type_name(fresh->arbiter.type),
+                               TARGET(&old->arbiter, old), TARGET(&fresh->arbiter, fresh), "arbiter", to);
         count += diff_web(old, fresh, to);
         count += diff_fence_devices(old, fresh, to);
         for (size_t i = 0; i < old->group_count; i++) {
                 int g = config_find_group(fresh, old->group[i].name);
-                if (g < 0) {
-                        fprintf(to, "group %s: removed\n", old->group[i].name);
-                        count++;
-                } else {
+                if (g < 0)
+                        count += report_change(to, "group %s: removed\n", old->group[i].name);
+                else
                         count += diff_group(old, &old->group[i], fresh, &fresh->group[g], to);
-                }
         }
         for (size_t i = 0; i < fresh->group_count; i++)
-                if (config_find_group(old, fresh->group[i].name) < 0) {
-                        fprintf(to, "group %s: added\n", fresh->group[i].name);
-                        count++;
-                }
+                if (config_find_group(old, fresh->group[i].name) < 0)
+                        count += report_change(to, "group %s: added\n", fresh->group[i].name);
         return count + diff_watches(old, fresh, to) + diff_alerts(old, fresh, to);
 }
 
@@ -430,23 +390,18 @@ int config_diff(const struct config *old, const struct config *fresh, FILE *to)
 static bool has_same_links(const struct config *a, const struct config_node *x, const struct config *b,
                            const struct config_node *y)
 {
-        static const char *const means[] = {"address", "local-address", "multicast", "broadcast", "serial"};
-        struct setting_target from = make_setting_target(x, a), with = make_setting_target(y, b);
         const struct config_setting *setting;
-        bool same = true;
 
-        for (size_t i = 0; (setting = schema_setting_at(i)); i++)
-                for (size_t k = 0; k < sizeof(means) / sizeof(means[0]); k++) {
-                        if (!schema_setting_applies_to(setting, "node", NULL) ||
-                            strcmp(setting->name, means[k]) != 0)
-                                continue;
-                        char *old = config_format_setting(setting, &from),
-                             *fresh = config_format_setting(setting, &with);
-                        same = same && strcmp(old, fresh) == 0;
-                        free(old);
-                        free(fresh);
-                }
-        return same;
+        for (size_t i = 0; (setting = schema_next_setting("node", NULL, &i));) {
+                if (!TEXT_IS_ONE_OF(setting->name, "address", "local-address", "multicast", "broadcast",
+                                    "serial"))
+                        continue;
+                auto_free char *old = config_format_setting(setting, TARGET(x, a));
+                auto_free char *fresh = config_format_setting(setting, TARGET(y, b));
+                if (strcmp(old, fresh) != 0)
+                        return false;
+        }
+        return true;
 }
 
 bool config_links_equal(const struct config *a, const struct config *b)
@@ -495,9 +450,7 @@ static int report_missing_nodes(const struct config *a, const struct config *b, 
         for (size_t i = 0; i < a->node_count; i++) {
                 if (a->node[i].name[0] == '\0' || config_find_node(b, a->node[i].name) >= 0)
                         continue;
-                if (to)
-                        fprintf(to, "node %s: %s\n", a->node[i].name, what);
-                count++;
+                count += report_change(to, "node %s: %s\n", a->node[i].name, what);
         }
         return count;
 }
@@ -556,15 +509,8 @@ bool config_can_reload(const struct config *old, const struct config *fresh, con
         return possible;
 }
 
-/* Compares two directors for diff.c. Pools and virtual services are compared by the digests of their
+/* Compares two directors. Pools and virtual services are compared by the digests of their
  * printed form. */
-
-static int print_change(FILE *to, const char *who, const char *kind, const char *name, const char *what)
-{
-        if (to)
-                fprintf(to, "%s: %s %s %s\n", who, kind, name, what);
-        return 1;
-}
 
 /* Returns the index to examine in step `i` of a search through `count` items. The search starts at `place`
  * and wraps around. `place` is the wanted item's index in the other configuration. Nearly all items keep
@@ -606,20 +552,21 @@ int config_diff_directors(const struct config_director *a, const struct config_d
 
         for (size_t i = 0; i < a->pool_count; i++)
                 if (!find_pool(b, &a->pool[i], i))
-                        count += print_change(to, who, "pool", a->pool[i].name, "removed");
+                        count += report_change(to, "%s: pool %s removed\n", who, a->pool[i].name);
         for (size_t i = 0; i < b->pool_count; i++) {
                 const struct config_pool *old = find_pool(a, &b->pool[i], i);
                 if (!old || old->digest != b->pool[i].digest)
-                        count += print_change(to, who, "pool", b->pool[i].name, old ? "changed" : "added");
+                        count += report_change(to, "%s: pool %s %s\n", who, b->pool[i].name,
+                                               old ? "changed" : "added");
         }
         for (size_t i = 0; i < a->virtual_count; i++)
                 if (!find_virtual_service(b, &a->virtual[i], i))
-                        count += print_change(to, who, "virtual", a->virtual[i].name, "removed");
+                        count += report_change(to, "%s: virtual %s removed\n", who, a->virtual[i].name);
         for (size_t i = 0; i < b->virtual_count; i++) {
                 const struct config_virtual_service *old = find_virtual_service(a, &b->virtual[i], i);
                 if (!old || old->digest != b->virtual[i].digest)
-                        count += print_change(to, who, "virtual", b->virtual[i].name,
-                                              old ? "changed" : "added");
+                        count += report_change(to, "%s: virtual %s %s\n", who, b->virtual[i].name,
+                                               old ? "changed" : "added");
         }
         return count;
 }

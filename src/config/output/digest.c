@@ -4,6 +4,7 @@
 
 #include "config/output/line_iterator.h"
 #include "config/output/print_internal.h"
+#include "config/parser/syntax_tree.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -69,10 +70,8 @@ static void digest_director(const struct config *c, struct config_director *d)
 {
         char *text = NULL;
         size_t size = 0;
-        FILE *to = open_memstream(&text, &size);
+        FILE *to = config_xopen_memstream(&text, &size);
 
-        if (!to)
-                abort();
         for (size_t i = 0; i < d->pool_count + d->virtual_count; i++) {
                 bool is_pool = i < d->pool_count;
                 (void)fseek(to, 0, SEEK_SET);
@@ -121,10 +120,8 @@ static void digest_groups(struct config *c)
 void config_compute_digests(struct config *c)
 {
         size_t size = 0;
-        FILE *to = open_memstream(&c->text, &size);
+        FILE *to = config_xopen_memstream(&c->text, &size);
 
-        if (!to)
-                abort();
         config_print(c, to);
         fclose(to);
         c->digest = digest_text(c->text);

@@ -3,6 +3,7 @@
 #include "config/output/print_internal.h"
 
 #include "base/text.h"
+#include "config/parser/syntax_tree.h"
 #include "config/resource_type.h"
 
 #include <assert.h>
@@ -133,10 +134,8 @@ void config_print(const struct config *c, FILE *to)
 char *config_reparsable_text(const struct config *c)
 {
         static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
-        char *text = strdup(c->text);
+        char *text = config_xstrdup(c->text);
 
-        if (!text)
-                abort();
         for (size_t i = 0; c->timing_unset && i < ARRAY_SIZE(times); i++) {
                 /* The cluster section is printed first, so the first match is its setting and not one of
                  * another section. */

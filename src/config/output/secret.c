@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "config/output/line_iterator.h"
+#include "config/parser/syntax_tree.h"
 #include "config/resource/mirror.h"
 
 #include <ctype.h>
@@ -93,10 +94,8 @@ char *secret_mask_parameter(const char *name, const char *value)
 {
         char *result = NULL;
         size_t size;
-        FILE *to = open_memstream(&result, &size);
+        FILE *to = config_xopen_memstream(&result, &size);
 
-        if (!to)
-                abort();
         if (secret_is_sensitive_name(name))
                 fputs(REDACT_PLACEHOLDER, to);
         else
@@ -200,10 +199,8 @@ static char *masked_copy(mask_fn *hide, const char *text)
 {
         char *result = NULL;
         size_t size;
-        FILE *to = open_memstream(&result, &size);
+        FILE *to = config_xopen_memstream(&result, &size);
 
-        if (!to)
-                abort();
         hide(text, to);
         fclose(to);
         return result;
@@ -270,9 +267,7 @@ char *secret_mask_setting(const struct config_setting *setting, const char *text
 
         if (!hide)
                 return config_xstrdup(text);
-        FILE *to = open_memstream(&result, &size);
-        if (!to)
-                abort();
+        FILE *to = config_xopen_memstream(&result, &size);
         raw = config_xcalloc(strlen(text) + 1, 1);
         while (*text) {
                 if (setting->is_list && strchr("{}, ", *text)) {

@@ -156,10 +156,8 @@ char *argv_join(char *const *argv)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = open_memstream(&text, &size);
+        FILE *to = config_xopen_memstream(&text, &size);
 
-        if (!to)
-                abort();
         for (size_t i = 0; argv[i]; i++) {
                 bool plain = argv[i][0] != '\0';
                 for (const char *c = argv[i]; *c; c++)

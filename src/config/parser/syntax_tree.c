@@ -32,6 +32,14 @@ char *config_xstrdup(const char *text)
         return p;
 }
 
+FILE *config_xopen_memstream(char **text, size_t *size)
+{
+        FILE *stream = open_memstream(text, size);
+
+        assert(stream);
+        return stream;
+}
+
 /* Makes space for one more element. The capacity doubles whenever `count` is a power of two, to avoid copying
  * the list on every append. */
 static void *grow_list(void *list, size_t count, size_t size)
@@ -159,6 +167,8 @@ void config_report_errors(struct config_tree *t, config_error_fn *on_error, void
 {
         char text[128];
 
+        if (!on_error)
+                return;
         if (t->error_count > 1)
                 qsort(t->errors, t->error_count, sizeof(*t->errors), compare_errors_by_location);
         for (size_t i = 0; i < t->error_count; i++)

@@ -68,7 +68,7 @@ const char *config_format_location(const struct config_tree *t, int from, struct
 /* Returns true once CONFIG_ERRORS_MAX errors have been recorded, so that the caller can stop looking for
  * more. */
 bool config_error_limit_reached(const struct config_tree *t);
-/* Reports all errors, sorted by file and line. */
+/* Reports all errors, sorted by file and line. Does nothing if `on_error` is NULL. */
 void config_report_errors(struct config_tree *t, config_error_fn *on_error, void *user);
 
 struct config_entry *config_entry_new(const char *word, const char *title, struct config_location where);
@@ -81,7 +81,8 @@ const struct config_entry *config_entry_find(const struct config_entry *e, const
 /* Returns the number of children with this keyword. */
 size_t config_entry_count(const struct config_entry *e, const char *word);
 
-/* Variants of calloc(), reallocarray() and strdup() that abort instead of failing. */
+/* Variants of calloc(), reallocarray(), strdup() and open_memstream() that abort instead of failing. */
 void *config_xcalloc(size_t count, size_t size);
 void *config_xreallocarray(void *array, size_t count, size_t size);
 char *config_xstrdup(const char *text);
+FILE *config_xopen_memstream(char **text, size_t *size);

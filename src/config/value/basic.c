@@ -4,6 +4,7 @@
 
 #include "base/parse.h"
 #include "base/text.h"
+#include "config/parser/syntax_tree.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
 #include "config/value/list.h"
@@ -85,9 +86,7 @@ char *config_format_setting(const struct config_setting *setting, const struct s
                 value_strings_free(&texts);
                 return result;
         }
-        FILE *to = open_memstream(&result, &size);
-        if (!to)
-                abort();
+        FILE *to = config_xopen_memstream(&result, &size);
         if (setting->is_list)
                 fputc('{', to);
         for (size_t i = 0; i < texts.count; i++) {

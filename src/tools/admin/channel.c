@@ -123,12 +123,10 @@ json_t *admin_channel_receive(struct channel *channel)
 {
         char *text = NULL;
         size_t size = 0, total = 0;
-        FILE *to = open_memstream(&text, &size);
+        FILE *to = config_xopen_memstream(&text, &size);
         uint8_t tag = TAG_FRAGMENT;
         struct reader part;
 
-        if (!to)
-                abort();
         while (tag == TAG_FRAGMENT && total < MESSAGE_MAX &&
                channel_wait_readable(channel, IDLE_TIMEOUT_MS) &&
                channel_next_message(channel, &tag, &part) == 0) {

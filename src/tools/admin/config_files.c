@@ -133,17 +133,13 @@ static void remove_obsolete_files(const char *main, const json_t *snapshot, cons
         }
 }
 
-static void ignore_error(void *user, const char *file, int line, const char *text)
-{
-}
-
 /* Returns true if parsing the snapshot's main file on this node gives the same configuration as on the node
  * where the snapshot was taken. The two can differ, because an include pattern can match files that exist
  * only on this node. */
 static bool parses_to_same_config(const char *main, const json_t *snapshot)
 {
         char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
-        struct config *c = config_parse(text, main, ignore_error, NULL);
+        struct config *c = config_parse(text, main, NULL, NULL);
         bool same = c && snapshot_matches_config(snapshot, c);
 
         config_free(c);

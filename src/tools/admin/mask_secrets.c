@@ -45,10 +45,8 @@ json_t *mask_collect_secret_words(const struct config *c)
         const char *word;
         size_t size;
         void *next;
-        FILE *to = open_memstream(&public, &size);
+        FILE *to = config_xopen_memstream(&public, &size);
 
-        if (!to)
-                abort();
         config_print_masked(c, to);
         fclose(to);
         count_words(counts, c->text, 1);

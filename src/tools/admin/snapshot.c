@@ -19,10 +19,6 @@ static void print_error(void *user, const char *file, int line, const char *text
         config_print_error(stderr, file, line, text);
 }
 
-static void ignore_error(void *user, const char *file, int line, const char *text)
-{
-}
-
 static int directory_prefix_length(const char *path)
 {
         const char *slash = strrchr(path, '/');
@@ -114,7 +110,7 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
 {
         char *old = admin_decode_base64(json_object_get(snapshot_find_file(disk, ""), "text")),
              *text = remove_node_from_text(old, node, false);
-        struct config *c = config_parse(text, path, ignore_error, NULL);
+        struct config *c = config_parse(text, path, NULL, NULL);
         json_t *snapshot = NULL;
 
         if (c && config_find_node(c, node) < 0) {
@@ -142,9 +138,8 @@ json_t *snapshot_from_disk(const char *path)
 {
         json_t *files = json_array();
         bool good;
-        struct config *c = read_config_files(path, files) < 0
-                                   ? NULL
-                                   : config_load_lenient(path, ignore_error, NULL, &good);
+        struct config *c =
+                read_config_files(path, files) < 0 ? NULL : config_load_lenient(path, NULL, NULL, &good);
         json_t *snapshot = build_snapshot(c, files);
 
         config_free(c);
@@ -205,7 +200,7 @@ const char *snapshot_file_path(const char *main, const json_t *file, char path[s
 struct config *snapshot_parse_config(const json_t *snapshot)
 {
         char *text = admin_decode_base64(json_object_get(snapshot, "flat"));
-        struct config *c = config_parse(text, "configuration", ignore_error, NULL);
+        struct config *c = config_parse(text, "configuration", NULL, NULL);
 
         free(text);
         return c;

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/config.h"
+#include "config/parser/syntax_tree.h"
 #include "config/schema/schema.h"
 
 #include <stdarg.h>
@@ -117,9 +118,7 @@ static bool print_one_line_section(const struct import_item *i, FILE *to, int de
         for (const struct import_item *c = i->first; c; c = c->next)
                 if (c->is_section || c->comment || c->inline_comment || !c->keyword)
                         return false;
-        FILE *line = open_memstream(&text, &size);
-        if (!line)
-                abort();
+        FILE *line = config_xopen_memstream(&text, &size);
         print_section_header(i, line);
         for (const struct import_item *c = i->first; c && ftell(line) <= LINE_WIDTH; c = c->next) {
                 fputs(c == i->first ? " " : "  ", line);
@@ -273,9 +272,7 @@ enum import_result import_finish(struct import *im, const char *name, FILE *to, 
                 print_rejected_inputs(im, report);
                 return IMPORT_FAILED;
         }
-        FILE *memory = open_memstream(&text, &size);
-        if (!memory)
-                abort();
+        FILE *memory = config_xopen_memstream(&text, &size);
         print_items(&(struct config_printer){memory, 1}, &im->root, 0);
         fclose(memory);
         config_free(config_parse(text, name, on_config_error, &validation));

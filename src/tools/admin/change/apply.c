@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "config/output/diff.h"
+#include "config/parser/syntax_tree.h"
 #include "tools/admin/admin.h"
 #include "tools/admin/change/added_groups.h"
 #include "tools/admin/change/effects.h"
@@ -35,10 +36,8 @@ static json_t *list_differences(const json_t *from, const json_t *to)
         json_t *set = json_object();
         char *text = NULL;
         size_t size;
-        FILE *stream = open_memstream(&text, &size);
+        FILE *stream = config_xopen_memstream(&text, &size);
 
-        if (!stream)
-                abort();
         if (a && b)
                 config_diff(a, b, stream);
         fclose(stream);

@@ -5,6 +5,7 @@
 #include "api/view_health.h"
 #include "api/view_json.h"
 #include "base/text.h"
+#include "config/parser/syntax_tree.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -69,9 +70,8 @@ static void print_nagios_output(const struct view *v)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = open_memstream(&text, &size);
+        FILE *to = config_xopen_memstream(&text, &size);
 
-        assert(to);
         view_print_health(v, instant_wall_clock_us(), false, to);
         fclose(to);
         for (const char *c = text; *c; c++) {

@@ -6,12 +6,6 @@
 
 #include <errno.h>
 
-/* Ignores configuration errors. The configuration may be written after `haven init`, and `haven check`
- * reports its errors. */
-static void ignore_config_error(void *user, const char *file, int line, const char *text)
-{
-}
-
 enum cli_status command_init(const struct command *command, const struct arguments *a)
 {
         const char *dir = a->given[OPTION_STATE_DIR] ? a->value[OPTION_STATE_DIR] : CLI_STATE_DIR;
@@ -20,7 +14,8 @@ enum cli_status command_init(const struct command *command, const struct argumen
 
         if (a->given[OPTION_FORCE] && a->given[OPTION_IF_MISSING])
                 return command_usage_error(command, "--if-missing cannot be combined with --force");
-        struct config *c = config_load(cli_default_config_path(), ignore_config_error, NULL);
+        /* Errors are ignored, because the configuration may be written after `haven init`. */
+        struct config *c = config_load(cli_default_config_path(), NULL, NULL);
         bool known = cli_get_local_node_name(a, c, node);
         config_free(c);
         if (!known)

@@ -7,6 +7,7 @@
 
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "config/parser/syntax_tree.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -92,8 +93,7 @@ static void redraw_screen(const struct watch_session *w, const char *note)
         ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
         if (size.ws_row == 0)
                 size.ws_row = 24; /* A serial console does not report its size. */
-        FILE *to = open_memstream(&text, &n);
-        assert(to);
+        FILE *to = config_xopen_memstream(&text, &n);
         if (w->has_status)
                 view_print_status(w->current, cli_use_color(), to);
         if (w->has_status && lvs_has_directors(w->lvs)) {
@@ -104,8 +104,7 @@ static void redraw_screen(const struct watch_session *w, const char *note)
 
         localtime_r(&wall, &tm);
         strftime(clock, sizeof(clock), "%H:%M:%S", &tm);
-        FILE *out = open_memstream(&frame, &frame_size);
-        assert(out);
+        FILE *out = config_xopen_memstream(&frame, &frame_size);
         fprintf(out, "\033[H%s  %s\033[K\n\033[K\n", clock, note);
         int row = 2;
         for (const char *line = text; *line && row < size.ws_row - 1; row++) {
@@ -140,8 +139,7 @@ static void print_changes(struct watch_session *w)
         char *text = NULL;
         size_t n = 0;
 
-        FILE *to = open_memstream(&text, &n);
-        assert(to);
+        FILE *to = config_xopen_memstream(&text, &n);
         view_print_changes(w->previous, w->current, to);
         fclose(to);
         print_timestamped_lines(text);
@@ -175,8 +173,7 @@ static void handle_lvs_response(struct watch_session *w, json_t *lvs)
         size_t n = 0;
 
         if (!w->full_screen) {
-                FILE *to = open_memstream(&text, &n);
-                assert(to);
+                FILE *to = config_xopen_memstream(&text, &n);
                 lvs_print_changes(w->lvs, lvs, to);
                 fclose(to);
                 print_timestamped_lines(text);

@@ -130,10 +130,8 @@ char *join_add_node_to_config(const struct config *c, const char *text, const ch
         char *what = NULL;
         struct config_tree t;
         size_t size;
-        FILE *to = open_memstream(&what, &size);
+        FILE *to = config_xopen_memstream(&what, &size);
 
-        if (!to)
-                abort();
         fprintf(to, "node %s { address = {", node);
         for (size_t i = 0; i < count; i++)
                 fprintf(to, "%s%s", i ? ", " : "", address[i]);

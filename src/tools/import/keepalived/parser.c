@@ -85,9 +85,7 @@ static char *expand_parameters(struct ka_parser *parser, char *line, struct inpu
 
         if (!strchr(line, '$') || !parser->parameters.count)
                 return line;
-        FILE *to = open_memstream(&text, &size);
-        if (!to)
-                abort();
+        FILE *to = config_xopen_memstream(&text, &size);
         write_expanded_text(parser, line, 0, to);
         fclose(to);
         if (parser->expanded >= EXPANDED_SIZE_MAX)
