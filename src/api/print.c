@@ -4,6 +4,8 @@
 #include "base/duration.h"
 #include "base/text.h"
 
+#include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 static const char *const style_escapes[] = {"", "\033[32m", "\033[33m", "\033[1;31m", "\033[1m"};
@@ -49,6 +51,41 @@ void print_styled(const struct styled_output *out, enum text_style tint, const c
         text_print_sanitized(out->to, text);
         if (out->colour && tint != STYLE_NONE)
                 fputs("\033[0m", out->to);
+}
+
+__attribute__((format(printf, 2, 0))) static void print_text_va(FILE *to, const char *format, va_list args)
+{
+        char *text;
+
+        if (vasprintf(&text, format, args) == -1)
+                abort();
+        text_print_sanitized(to, text);
+        free(text);
+}
+
+void print_text(FILE *to, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        print_text_va(to, format, args);
+        va_end(args);
+}
+
+void print_line(FILE *to, int indent, const char *format, ...)
+{
+        va_list args;
+
+        fprintf(to, "%*s", indent, "");
+        va_start(args, format);
+        print_text_va(to, format, args);
+        va_end(args);
+        fputc('\n', to);
+}
+
+void print_line_end(FILE *to, const char *separator, const char *text)
+{
+        print_line(to, 0, "%s%s", text[0] ? separator : "", text);
 }
 
 void print_spaces(const struct styled_output *out, int n)

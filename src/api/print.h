@@ -22,6 +22,12 @@ const char *print_role_label(const char *role);
 const char *print_sync_mode_label(const struct view_replica *replica);
 /* Prints `text` in the given colour, replacing any control characters. */
 void print_styled(const struct styled_output *out, enum text_style tint, const char *text);
+/* Like fprintf(), but replaces control characters, including those in `format`. */
+void print_text(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like print_text(), but prints `indent` spaces first, and ends the line. */
+void print_line(FILE *to, int indent, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Ends a line with `separator` and `text`. Both are left out if `text` is empty. */
+void print_line_end(FILE *to, const char *separator, const char *text);
 void print_spaces(const struct styled_output *out, int n);
 /* Prints `text` in a column of `width` characters, followed by two spaces. */
 void print_cell(const struct styled_output *out, enum text_style tint, const char *text, int width);

@@ -1,6 +1,7 @@
 /* Prints the list of problems, for 'haven health' and the beginning of 'haven status'. */
 #include "api/view_health.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -25,12 +26,8 @@ static int count_confirmed_problems(const struct view *v)
 
 static void print_detail(const struct styled_output *out, const char *label, const char *text)
 {
-        if (!text[0])
-                return;
-        print_spaces(out, INDENT);
-        fputs(label, out->to);
-        text_print_sanitized(out->to, text);
-        fputc('\n', out->to);
+        if (text[0])
+                print_line(out->to, INDENT, "%s%s", label, text);
 }
 
 /* Returns the index of the problem that explains problem `i`, or `i` itself. */
@@ -71,10 +68,9 @@ static void print_problem(const struct styled_output *out, const struct problem 
         print_cell(out, problem->confirmed ? tint : STYLE_NONE,
                    problem->confirmed ? severity_labels[severity] : "unconfirmed", LABEL_WIDTH);
         print_styled(out, STYLE_HEADING, problem_format_subject(problem, place));
-        fprintf(out->to, ", for %s (",
-                view_format_age((now_us / 1000000 - problem->since_us / 1000000) * 1000000, age));
-        text_print_sanitized(out->to, problem->code);
-        fputs(")\n", out->to);
+        print_line(out->to, 0, ", for %s (%s)",
+                   view_format_age((now_us / 1000000 - problem->since_us / 1000000) * 1000000, age),
+                   problem->code);
         print_detail(out, "cause: ", problem->cause);
         if (problem->confirmed)
                 print_detail(out, "remedy: ", problem->remedy);
@@ -109,10 +105,8 @@ enum view_health view_get_health(const struct view *v)
         static const char *const names[] = {
                 [HEALTH_OK] = "ok", [HEALTH_WARNING] = "warning", [HEALTH_CRITICAL] = "critical"};
 
-        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-                if (strcmp(v->health, names[i]) == 0)
-                        return (enum view_health)i;
-        return HEALTH_UNKNOWN;
+        int i = text_index(v->health, names, ARRAY_SIZE(names));
+        return i < 0 ? HEALTH_UNKNOWN : (enum view_health)i;
 }
 
 /* Prints the summary line. Monitoring systems often show only this line, so it names the most severe
@@ -131,8 +125,7 @@ static void print_summary(const struct styled_output *out, const struct view *v)
         char place[PROBLEM_SUBJECT_SIZE];
 
         print_styled(out, states[health].tint, states[health].word);
-        fputs(" - cluster ", out->to);
-        text_print_sanitized(out->to, v->cluster);
+        print_text(out->to, " - cluster %s", v->cluster);
         if (count == 0) {
                 fputs(health == HEALTH_OK ? " has no problems\n"
                                           : " has health checks whose result is not known yet\n",
@@ -144,11 +137,8 @@ static void print_summary(const struct styled_output *out, const struct view *v)
         for (int i = 0; i < v->problem_count; i++)
                 count -= v->problem[i].caused_by != 0;
         const struct problem *first = &v->problem[find_cause(v, 0)];
-        fprintf(out->to, " has %d problem%s: ", count, count == 1 ? "" : "s, the most severe");
-        text_print_sanitized(out->to, problem_format_subject(first, place));
-        fputs(": ", out->to);
-        text_print_sanitized(out->to, first->cause);
-        fputc('\n', out->to);
+        print_line(out->to, 0, " has %d problem%s: %s: %s", count, count == 1 ? "" : "s, the most severe",
+                   problem_format_subject(first, place), first->cause);
 }
 
 void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *to)

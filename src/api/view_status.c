@@ -56,8 +56,7 @@ static void print_min_timeout_reason(const struct styled_output *out, const stru
         else
                 fprintf(out->to, " (auto-tuned); once all nodes are online, the timeout rises to %s because ",
                         duration_format_exact(span_us(timing->restart_least_us), limit));
-        text_print_sanitized(out->to, timing->restart_cause);
-        fputc('\n', out->to);
+        print_line(out->to, 0, "%s", timing->restart_cause);
 }
 
 /* Prints the heartbeat interval and the failure timeout, and why an auto-tuned timeout is not shorter. */
@@ -86,8 +85,7 @@ static void print_timing(const struct styled_output *out, const struct view_timi
                 return;
         }
         if (timing->cause[0]) {
-                fputs(" (auto-tuned); the timeout is not shorter because ", out->to);
-                text_print_sanitized(out->to, timing->cause);
+                print_text(out->to, " (auto-tuned); the timeout is not shorter because %s", timing->cause);
                 print_time(out, timing->wall_us);
         }
         if (timing->cause[0] && timing->without_us < timing->dead_us)
@@ -145,13 +143,10 @@ static void print_arbiter(const struct styled_output *out, const struct view *v,
                 fputs("; more than half of the nodes are required (arbiter majority)", out->to);
                 return;
         }
-        fputs(weak ? "; weak tiebreaker (arbiter " : "; tiebreaker (arbiter ", out->to);
-        text_print_sanitized(out->to, v->arbiter);
-        fputc(')', out->to);
+        print_text(out->to, "; %stiebreaker (arbiter %s)", weak ? "weak " : "", v->arbiter);
         if (!v->arbiter_text[0])
                 return;
-        fputs(": ", out->to);
-        text_print_sanitized(out->to, v->arbiter_text);
+        print_text(out->to, ": %s", v->arbiter_text);
         if (v->arbiter_age_us > 0)
                 fprintf(out->to, "; last response %s ago", view_format_age(v->arbiter_age_us, age));
 }
@@ -176,10 +171,8 @@ static bool are_nodes_plain(const struct view *v)
 static void print_plain_nodes(const struct styled_output *out, const struct view *v)
 {
         print_label(out, "nodes");
-        for (int i = 0; i < v->node_count; i++) {
-                text_print_sanitized(out->to, v->node[i].name);
-                fputs(i + 1 < v->node_count ? ", " : " ", out->to);
-        }
+        for (int i = 0; i < v->node_count; i++)
+                print_text(out->to, "%s%s", v->node[i].name, i + 1 < v->node_count ? ", " : " ");
         print_styled(out, STYLE_GOOD, "online");
         fputc('\n', out->to);
 }
@@ -190,9 +183,7 @@ static void print_cluster(const struct styled_output *out, const struct view *v,
         bool weak = strcmp(v->strength, "strong") != 0, tolerant = v->votes > v->votes_needed && !v->stops[0];
 
         print_styled(out, STYLE_HEADING, v->cluster);
-        fputs(", as seen by ", out->to);
-        text_print_sanitized(out->to, v->self);
-        fputs("\n", out->to);
+        print_line(out->to, 0, ", as seen by %s", v->self);
 
         if (!verbose && are_nodes_plain(v))
                 print_plain_nodes(out, v);
@@ -237,11 +228,10 @@ static void print_cluster(const struct styled_output *out, const struct view *v,
         if (v->maintenance) {
                 print_label(out, "maintenance");
                 print_styled(out, STYLE_WARN, "on");
-                fputs(v->maintenance_text[0] ? ": " : "", out->to);
-                text_print_sanitized(out->to, v->maintenance_text);
-                fputs("; no group is started, stopped or moved until you run 'haven maintenance "
-                      "off'\n",
-                      out->to);
+                print_line(
+                        out->to, 0,
+                        "%s%s; no group is started, stopped or moved until you run 'haven maintenance off'",
+                        v->maintenance_text[0] ? ": " : "", v->maintenance_text);
         }
 }
 
@@ -288,13 +278,11 @@ static void print_node(const struct styled_output *out, const struct view_node *
                 before = "; ";
         }
         if (n->text[0]) {
-                fputs(before, out->to);
-                text_print_sanitized(out->to, n->text);
+                print_text(out->to, "%s%s", before, n->text);
                 before = "; ";
         }
         if (n->watchdog[0]) {
-                fprintf(out->to, "%swatchdog ", before);
-                text_print_sanitized(out->to, n->watchdog);
+                print_text(out->to, "%swatchdog %s", before, n->watchdog);
                 before = "; ";
         }
         if (n->config_differs) {
@@ -340,16 +328,13 @@ static void print_resources(const struct styled_output *out, const struct view_g
                         continue; /* Only the node that runs the group knows this resource's state. */
                 if (quiet) {
                         print_spaces(out, i == 0 ? indent : 0);
-                        fputs(i == 0 ? "" : ", ", out->to);
-                        text_print_sanitized(out->to, r->name);
+                        print_text(out->to, "%s%s", i == 0 ? "" : ", ", r->name);
                         continue;
                 }
                 print_spaces(out, indent);
                 print_cell(out, STYLE_NONE, r->name, width);
                 print_styled(out, print_style_for_state(r->state), print_role_label(r->state));
-                fputs(r->text[0] ? ": " : "", out->to);
-                text_print_sanitized(out->to, r->text);
-                fputc('\n', out->to);
+                print_line_end(out->to, ": ", r->text);
         }
         if (quiet && g->resource_count > 0)
                 fputc('\n', out->to);
@@ -362,15 +347,11 @@ static void print_group_checks(const struct styled_output *out, const struct vie
         for (int i = 0; i < g->check_count; i++) {
                 const struct view_check *c = &g->check[i];
                 print_spaces(out, indent);
-                fputs("check ", out->to);
-                text_print_sanitized(out->to, c->name);
-                fputc(' ', out->to);
+                print_text(out->to, "check %s ", c->name);
                 print_styled(out, print_style_for_state(c->state), c->state);
                 if (c->age_us >= 0)
                         fprintf(out->to, " for %s", view_format_age(c->age_us, age));
-                fputs(c->text[0] ? ": " : "", out->to);
-                text_print_sanitized(out->to, c->text);
-                fputc('\n', out->to);
+                print_line_end(out->to, ": ", c->text);
         }
 }
 
@@ -388,8 +369,8 @@ static void print_replica(const struct styled_output *out, const struct view_gro
         if (replica->position)
                 fprintf(out->to, " at %llu", (unsigned long long)replica->position);
         if (late && !leads) {
-                fprintf(out->to, ", %lld ", (long long)(replica->behind > 0 ? replica->behind : 0));
-                text_print_sanitized(out->to, g->copies_unit);
+                print_text(out->to, ", %lld %s", (long long)(replica->behind > 0 ? replica->behind : 0),
+                           g->copies_unit);
                 if (replica->behind_seconds > 0)
                         fprintf(out->to, " and %s", view_format_age(replica->behind_seconds * 1000000, age));
                 fputs(" behind", out->to);
@@ -397,10 +378,8 @@ static void print_replica(const struct styled_output *out, const struct view_gro
         fputs(print_sync_mode_label(replica), out->to);
         if (replica->delay_us > 0 && !leads && !replica->counts)
                 fprintf(out->to, ", delayed by %s", view_format_age(replica->delay_us, age));
-        if (replica->text[0] && !leads && !replica->counts) {
-                fputs(": ", out->to);
-                text_print_sanitized(out->to, replica->text);
-        }
+        if (replica->text[0] && !leads && !replica->counts)
+                print_text(out->to, ": %s", replica->text);
         fputc('\n', out->to);
 }
 
@@ -422,26 +401,18 @@ static void print_last_failover_drill(const struct styled_output *out, const str
 {
         char age[AGE_TEXT_SIZE], outage[AGE_TEXT_SIZE];
 
-        if (!d->since_us)
-                return;
-        print_spaces(out, indent);
-        fputs("last failover drill ", out->to);
-        fprintf(out->to, "%s ago, ", view_format_age(d->age_us, age));
-        text_print_sanitized(out->to, d->from);
-        fputs(" to ", out->to);
-        text_print_sanitized(out->to, d->to);
-        fprintf(out->to, ": outage of %s\n", view_format_age(d->outage_us, outage));
+        if (d->since_us)
+                print_line(out->to, indent, "last failover drill %s ago, %s to %s: outage of %s",
+                           view_format_age(d->age_us, age), d->from, d->to,
+                           view_format_age(d->outage_us, outage));
 }
 
 static void print_kept_connections(const struct styled_output *out, const struct view_group *g, int indent)
 {
-        if (g->kept_connections == 0)
-                return;
-        print_spaces(out, indent);
-        fprintf(out->to, "%u earlier %s on ", g->kept_connections,
-                g->kept_connections == 1 ? "connection continues" : "connections continue");
-        text_print_sanitized(out->to, g->kept_on);
-        fputc('\n', out->to);
+        if (g->kept_connections > 0)
+                print_line(out->to, indent, "%u earlier %s on %s", g->kept_connections,
+                           g->kept_connections == 1 ? "connection continues" : "connections continue",
+                           g->kept_on);
 }
 
 static void print_failure(const struct styled_output *out, const struct view_group *g, int indent)
@@ -451,17 +422,10 @@ static void print_failure(const struct styled_output *out, const struct view_gro
         print_spaces(out, indent);
         fputs("failed on ", out->to);
         print_styled(out, STYLE_BAD, g->failed_on);
-        fputs("; see 'haven events --all ", out->to);
-        text_print_sanitized(out->to, g->name);
-        fputs("', fix the cause, then run 'haven clear ", out->to);
-        text_print_sanitized(out->to, g->name);
-        fputs("'\n", out->to);
-        if (!g->failure[0])
-                return;
-        print_spaces(out, indent);
-        fputs("last error on this node: ", out->to);
-        text_print_sanitized(out->to, g->failure);
-        fputc('\n', out->to);
+        print_line(out->to, 0, "; see 'haven events --all %s', fix the cause, then run 'haven clear %s'",
+                   g->name, g->name);
+        if (g->failure[0])
+                print_line(out->to, indent, "last error on this node: %s", g->failure);
 }
 
 static void print_failover_forecast(const struct styled_output *out,
@@ -471,8 +435,7 @@ static void print_failover_forecast(const struct styled_output *out,
                 return;
         print_spaces(out, indent);
         if (forecast->answer == SURVIVES_YES) {
-                fputs("would fail over to ", out->to);
-                text_print_sanitized(out->to, forecast->node);
+                print_text(out->to, "would fail over to %s", forecast->node);
         } else {
                 print_styled(out, STYLE_WARN,
                              forecast->answer == SURVIVES_NO ? "would not fail over: "
@@ -480,12 +443,8 @@ static void print_failover_forecast(const struct styled_output *out,
                 text_print_sanitized(out->to, forecast->text);
         }
         fputc('\n', out->to);
-        if (!forecast->unverified[0])
-                return;
-        print_spaces(out, indent);
-        fputs("not verified: ", out->to);
-        text_print_sanitized(out->to, forecast->unverified);
-        fputc('\n', out->to);
+        if (forecast->unverified[0])
+                print_line(out->to, indent, "not verified: %s", forecast->unverified);
 }
 
 /* Prints why the group cannot be frozen during a short fault, but only if its own settings would allow
@@ -493,12 +452,9 @@ static void print_failover_forecast(const struct styled_output *out,
 static void print_why_group_cannot_freeze(const struct styled_output *out,
                                           const struct view_freeze_forecast *f, int indent)
 {
-        if (!f->configured || f->possible)
-                return;
-        print_spaces(out, indent);
-        fputs("cannot be frozen, so a short disturbance restarts the group: ", out->to);
-        text_print_sanitized(out->to, f->text);
-        fputc('\n', out->to);
+        if (f->configured && !f->possible)
+                print_line(out->to, indent, "cannot be frozen, so a short disturbance restarts the group: %s",
+                           f->text);
 }
 
 /* Returns true if the status should say that the group is "on" its assigned node. This is omitted when there
@@ -527,14 +483,10 @@ static bool is_group_plain(const struct view *v, const struct view_group *g)
 static void print_plain_resources(const struct styled_output *out, const struct view_group *g, int indent)
 {
         print_spaces(out, indent);
-        for (int i = 0; i < g->resource_count; i++) {
-                fputs(i > 0 ? ", " : "", out->to);
-                text_print_sanitized(out->to, g->resource[i].name);
-        }
+        for (int i = 0; i < g->resource_count; i++)
+                print_text(out->to, "%s%s", i > 0 ? ", " : "", g->resource[i].name);
         for (int i = 0; i < g->check_count; i++) {
-                fputs(i > 0 ? ", check " : "; check ", out->to);
-                text_print_sanitized(out->to, g->check[i].name);
-                fputc(' ', out->to);
+                print_text(out->to, "%s%s ", i > 0 ? ", check " : "; check ", g->check[i].name);
                 print_styled(out, STYLE_GOOD, "up");
         }
         fputc('\n', out->to);
@@ -552,16 +504,11 @@ static void print_group(const struct styled_output *out, const struct view_group
         if (rest)
                 print_spaces(out, 8 - (int)strlen(g->state) + 2);
         if (should_show_owner(g)) {
-                fputs("on ", out->to);
-                text_print_sanitized(out->to, g->node);
+                print_text(out->to, "on %s", g->node);
                 if (g->age_us >= 0)
                         fprintf(out->to, " for %s", view_format_age(g->age_us, age));
         }
-        if (g->text[0]) {
-                fputs(should_show_owner(g) ? "; " : "", out->to);
-                text_print_sanitized(out->to, g->text);
-        }
-        fputc('\n', out->to);
+        print_line_end(out->to, should_show_owner(g) ? "; " : "", g->text);
         print_kept_connections(out, g, indent);
         print_failure(out, g, indent);
         print_last_failover_drill(out, &g->drill, indent);
@@ -620,10 +567,8 @@ static void print_rejected_packets(const struct styled_output *out, const struct
                 fputs("  ", out->to);
                 print_cell(out, STYLE_WARN, v->refusal[i].reason, width);
                 fprintf(out->to, "%8llu", (unsigned long long)v->refusal[i].count);
-                if (v->refusal[i].last_from[0]) {
-                        fputs("  last from ", out->to);
-                        text_print_sanitized(out->to, v->refusal[i].last_from);
-                }
+                if (v->refusal[i].last_from[0])
+                        print_text(out->to, "  last from %s", v->refusal[i].last_from);
                 const char *hint = view_packet_rejection_hint(v->refusal[i].reason);
                 if (hint)
                         fprintf(out->to, "  (%s)", hint);
@@ -645,12 +590,8 @@ static void print_locks(const struct styled_output *out, const struct view *v, i
                         fputs("unknown: no quorum\n", out->to);
                         continue;
                 }
-                fputs(l->node[0] ? "held on " : "free", out->to);
-                text_print_sanitized(out->to, l->node);
-                if (l->waiting[0])
-                        fputs("; programs are waiting for this lock on ", out->to);
-                text_print_sanitized(out->to, l->waiting);
-                fputc('\n', out->to);
+                print_text(out->to, "%s%s", l->node[0] ? "held on " : "free", l->node);
+                print_line_end(out->to, "; programs are waiting for this lock on ", l->waiting);
         }
 }
 
@@ -672,14 +613,9 @@ static void print_watch(const struct styled_output *out, const struct view_watch
         }
         if (w->unknown > 0)
                 fprintf(out->to, ", %d unknown", w->unknown);
-        fputs(", checked by ", out->to);
-        text_print_sanitized(out->to, w->node);
-        if (w->text[0]) {
-                fputc('\n', out->to);
-                print_spaces(out, 2 + width + 2);
-                text_print_sanitized(out->to, w->text);
-        }
-        fputc('\n', out->to);
+        print_line(out->to, 0, ", checked by %s", w->node);
+        if (w->text[0])
+                print_line(out->to, 2 + width + 2, "%s", w->text);
 }
 
 static void print_watches(const struct styled_output *out, const struct view *v, int width)
@@ -693,9 +629,7 @@ static void print_watches(const struct styled_output *out, const struct view *v,
         if (v->alerts_text[0]) {
                 fputc('\n', out->to);
                 print_styled(out, STYLE_BAD, "alerts not delivered");
-                fputs(": ", out->to);
-                text_print_sanitized(out->to, v->alerts_text);
-                fputc('\n', out->to);
+                print_line(out->to, 0, ": %s", v->alerts_text);
         }
 }
 

@@ -66,8 +66,7 @@ void view_print_links(const struct view *v, bool colour, FILE *to)
                 for (int k = 0; k < v->node[i].link_count; k++)
                         link_width = print_widen_column(link_width, v->node[i].link[k].name);
         }
-        fputs("links of ", to);
-        text_print_sanitized(to, v->self);
+        print_text(to, "links of %s", v->self);
         fputs("\n  ", to);
         print_cell(&p, STYLE_HEADING, "node", node_width);
         print_cell(&p, STYLE_HEADING, "link", link_width);
@@ -101,9 +100,7 @@ void view_print_checks(const struct view *v, bool colour, FILE *to)
                         print_styled(&p, print_style_for_state(c->state), c->state);
                         if (c->age_us >= 0)
                                 fprintf(to, " for %s", view_format_age(c->age_us, age));
-                        fputs(c->text[0] ? ": " : "", to);
-                        text_print_sanitized(to, c->text);
-                        fputc('\n', to);
+                        print_line_end(to, ": ", c->text);
                 }
         }
         if (rows == 0)
@@ -129,10 +126,7 @@ void view_event_print_with_node(const struct view_event *e, const char *node, in
         if (node)
                 print_cell(&p, STYLE_NONE, node, width);
         print_cell(&p, STYLE_HEADING, e->kind, 14);
-        text_print_sanitized(to, e->subject);
-        fputs(e->subject[0] && e->text[0] ? ": " : "", to);
-        text_print_sanitized(to, e->text);
-        fputc('\n', to);
+        print_line(to, 0, "%s%s%s", e->subject, e->subject[0] && e->text[0] ? ": " : "", e->text);
 }
 
 /* Compares two snapshots of the cluster status (struct view) and prints one line for each difference, for the
@@ -200,18 +194,15 @@ static bool has_confirmed_problem(const struct view *v, const struct problem *p)
  * lines. */
 static int print_problem_changes(const struct view *v, const struct view *other, bool are_new, FILE *to)
 {
-        char place[PROBLEM_SUBJECT_SIZE],
-                line[PROBLEM_CODE_SIZE + PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 16];
+        char place[PROBLEM_SUBJECT_SIZE];
         int n = 0;
 
         for (int i = 0; i < v->problem_count; i++) {
                 const struct problem *p = &v->problem[i];
                 if (!p->confirmed || has_confirmed_problem(other, p))
                         continue;
-                text_format(line, sizeof(line), "problem %s, %s: %s", p->code,
-                            problem_format_subject(p, place), are_new ? p->cause : "no longer listed");
-                text_print_sanitized(to, line);
-                fputc('\n', to);
+                print_line(to, 0, "problem %s, %s: %s", p->code, problem_format_subject(p, place),
+                           are_new ? p->cause : "no longer listed");
                 n++;
         }
         return n;

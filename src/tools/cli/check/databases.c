@@ -2,6 +2,7 @@
  * prerequisites, and about systemd units that would start the database server independently of haven. */
 #include "tools/cli/offline.h"
 
+#include "api/print.h"
 #include "base/child/environment.h"
 #include "base/child/run.h"
 #include "base/file.h"
@@ -166,12 +167,11 @@ static bool run_query(struct psql_context *psql, const char *database, const cha
                 psql->output[run.used - 1] = '\0';
         if (r == 0 && run.status == 0)
                 return true;
-        fprintf(stderr,
-                "on this machine: postgresql %s: cannot look for UNLOGGED tables: ", psql->resource->name);
-        text_print_sanitized(stderr, r != 0             ? strerror(-r)
-                                     : run.status == -1 ? "the server is not responding"
-                                                        : psql->output);
-        fputc('\n', stderr);
+        print_line(stderr, 0, "on this machine: postgresql %s: cannot look for UNLOGGED tables: %s",
+                   psql->resource->name,
+                   r != 0             ? strerror(-r)
+                   : run.status == -1 ? "the server is not responding"
+                                      : psql->output);
         return false;
 }
 
@@ -193,11 +193,10 @@ static void report_unlogged_tables(struct psql_context *psql, const char *hex)
         const char *tables = strstr(psql->output, "tables=");
         if (tables == NULL)
                 return;
-        fprintf(stderr,
-                "on this machine: postgresql %s: a failover or switchover empties the UNLOGGED tables ",
-                psql->resource->name);
-        text_print_sanitized(stderr, tables + strlen("tables="));
-        fputs("; to replicate such a table and keep its rows, run ALTER TABLE ... SET LOGGED\n", stderr);
+        print_line(
+                stderr, 0,
+                "on this machine: postgresql %s: a failover or switchover empties the UNLOGGED tables %s; to replicate such a table and keep its rows, run ALTER TABLE ... SET LOGGED",
+                psql->resource->name, tables + strlen("tables="));
 }
 
 /* Warns on stderr if the PostgreSQL server of `r` is running and has UNLOGGED tables, which are not

@@ -2,6 +2,7 @@
  * in agents/conformance_test.c. */
 #include "tools/cli/agents/agents.h"
 
+#include "api/print.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "tools/cli/json_result.h"
@@ -60,14 +61,11 @@ static void print_parameter(const json_t *p)
                 printf(" (required)");
         if (json_is_true(json_object_get(p, "reloadable")))
                 printf(" (reloadable)");
-        if (own[0]) {
-                printf(" = ");
-                text_print_sanitized(stdout, own);
-        }
+        if (own[0])
+                print_text(stdout, " = %s", own);
         json_array_foreach(json_object_get(p, "choices"), i, choice)
         {
-                printf("%s", i ? "|" : "  ");
-                text_print_sanitized(stdout, json_string_value(choice));
+                print_text(stdout, "%s%s", i ? "|" : "  ", json_string_value(choice));
         }
         putchar('\n');
         print_wrapped_text(text[0] ? text : json_get_string(p, "title"), 6);
@@ -109,9 +107,7 @@ static void print_example_section(const char *agent, const json_t *meta)
         {
                 if (!json_is_true(json_object_get(p, "required")))
                         continue;
-                printf("      ");
-                text_print_sanitized(stdout, json_get_string(p, "name"));
-                printf(" = ...\n");
+                print_line(stdout, 0, "      %s = ...", json_get_string(p, "name"));
         }
         printf("  }\n");
 }
@@ -140,8 +136,7 @@ static enum cli_status describe_agent(const char *agent, bool as_json)
                 json_dumpf(meta, stdout, JSON_INDENT(2));
                 putchar('\n');
         } else {
-                printf("%s: ", agent);
-                text_print_sanitized(stdout, json_get_string(meta, "title"));
+                print_text(stdout, "%s: %s", agent, json_get_string(meta, "title"));
                 printf("\n\n");
                 print_wrapped_text(json_get_string(meta, "text"), 2);
                 printf("\nParameters:\n");

@@ -2,6 +2,7 @@
  * `haven silence` with which operators control alerts. */
 #include "tools/cli/connection.h"
 
+#include "api/print.h"
 #include "api/view_json.h"
 #include "api/view_text.h"
 #include "base/duration.h"
@@ -114,20 +115,6 @@ enum cli_status command_try_check(const char *text, bool as_json)
 
 /* --- The command --- */
 
-/* Like printf(), but neutralizes terminal control characters, because the text comes from monitored servers
- * and from operators. */
-__attribute__((format(printf, 1, 2))) static void print_sanitized(const char *format, ...)
-{
-        char part[1024];
-        va_list args;
-
-        va_start(args, format);
-        vsnprintf(part, sizeof(part), format, args);
-        va_end(args);
-        text_trim_partial_utf8(part);
-        text_print_sanitized(stdout, part);
-}
-
 static const char *format_json_duration(const json_t *object, const char *key,
                                         char text[static SPAN_TEXT_SIZE])
 {
@@ -141,38 +128,35 @@ static void print_node_check(const json_t *c)
 {
         char age[SPAN_TEXT_SIZE];
 
-        print_sanitized("node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
-                        json_get_string(c, "state"));
+        print_text(stdout, "node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
+                   json_get_string(c, "state"));
         if (format_json_duration(c, "age_us", age)[0])
-                print_sanitized(" for %s", age);
-        print_sanitized("%s%s", json_get_string(c, "text")[0] ? ": " : "", json_get_string(c, "text"));
-        putchar('\n');
+                print_text(stdout, " for %s", age);
+        print_line_end(stdout, ": ", json_get_string(c, "text"));
 }
 
 static void print_watched_service(const json_t *w)
 {
         char age[SPAN_TEXT_SIZE];
 
-        print_sanitized("%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
-                        json_get_string(w, "host"), json_get_string(w, "state"));
+        print_text(stdout, "%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
+                   json_get_string(w, "host"), json_get_string(w, "state"));
         if (format_json_duration(w, "age_us", age)[0])
-                print_sanitized(" for %s", age);
+                print_text(stdout, " for %s", age);
         if (json_get_string(w, "quiet")[0])
-                print_sanitized(" (%s)", json_get_string(w, "quiet"));
-        print_sanitized("%s%s", json_get_string(w, "text")[0] ? ": " : "", json_get_string(w, "text"));
-        putchar('\n');
+                print_text(stdout, " (%s)", json_get_string(w, "quiet"));
+        print_line_end(stdout, ": ", json_get_string(w, "text"));
 }
 
 static void print_alert_suppression(const json_t *m)
 {
         char left[SPAN_TEXT_SIZE];
 
-        print_sanitized("%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
-                        json_get_string(m, "who"));
+        print_text(stdout, "%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
+                   json_get_string(m, "who"));
         if (format_json_duration(m, "left_us", left)[0])
-                print_sanitized(", expires in %s", left);
-        print_sanitized("%s%s", json_get_string(m, "text")[0] ? ": " : "", json_get_string(m, "text"));
-        putchar('\n');
+                print_text(stdout, ", expires in %s", left);
+        print_line_end(stdout, ": ", json_get_string(m, "text"));
 }
 
 static bool any_group_has_health_checks(const struct view *v)

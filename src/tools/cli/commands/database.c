@@ -1,6 +1,7 @@
 /* `haven database`: routine operations on the servers of a database group. */
 #include "tools/cli/database/database.h"
 
+#include "api/print.h"
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -195,16 +196,11 @@ static json_t *fetch_server_status(struct cli_db_context *run, const char *node)
 
 static void print_server_status(const json_t *line)
 {
-        text_print_sanitized(stdout, json_get_string(line, "node"));
-        fputs(": ", stdout);
-        text_print_sanitized(stdout, json_get_string(line, "text"));
+        print_text(stdout, "%s: %s", json_get_string(line, "node"), json_get_string(line, "text"));
         if (json_is_true(json_object_get(line, "restart_pending")))
                 fputs(" (restart pending)", stdout);
-        if (json_get_string(line, "operation")[0]) {
-                fputs(" (running: ", stdout);
-                text_print_sanitized(stdout, json_get_string(line, "operation"));
-                putchar(')');
-        }
+        if (json_get_string(line, "operation")[0])
+                print_text(stdout, " (running: %s)", json_get_string(line, "operation"));
         putchar('\n');
 }
 

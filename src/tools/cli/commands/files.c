@@ -4,6 +4,7 @@
  * therefore does not require a running havend. */
 #include "tools/cli/offline.h"
 
+#include "api/print.h"
 #include "base/text.h"
 #include "resource/mirror/fs/private_mount.h"
 #include "resource/mirror/request/format.h"
@@ -56,9 +57,7 @@ static void list_quarantined_files(const char *quarantine, json_t *to, struct fi
                                                           "path", e->fts_path));
                         continue;
                 }
-                printf("  %12lld  ", size);
-                text_print_sanitized(stdout, e->fts_path);
-                fputc('\n', stdout);
+                print_line(stdout, 0, "  %12lld  %s", size, e->fts_path);
         }
         if (walk)
                 fts_close(walk);

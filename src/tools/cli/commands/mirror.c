@@ -1,6 +1,7 @@
 /* `haven mirror`: operations on mirrored directories. Each operation runs for the mirrored directory that
  * contains a PATH argument, and leaves its exit status in `run->status`. */
 #include "tools/cli/mirror/mirror.h"
+#include "api/print.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "tools/cli/offline.h"
@@ -16,15 +17,9 @@
 
 static void print_unreplicated_file(const struct cli_mirror_context *run, const json_t *row)
 {
-        char columns[128];
-
-        text_format(columns, sizeof(columns), "%-7s  %s  ", json_get_string(row, "state"),
-                    json_get_string(row, "node"));
-        text_print_sanitized(stdout, columns);
+        print_text(stdout, "%-7s  %s  ", json_get_string(row, "state"), json_get_string(row, "node"));
         cli_mirror_print_path(run, row);
-        fputs(": ", stdout);
-        text_print_sanitized(stdout, json_get_string(row, "reason"));
-        putchar('\n');
+        print_line(stdout, 0, ": %s", json_get_string(row, "reason"));
 }
 
 static void cli_mirror_list(struct cli_mirror_context *run)
@@ -77,11 +72,9 @@ struct verify_result {
 
 static void print_mismatched_file(const struct cli_mirror_context *run, const json_t *row)
 {
-        text_print_sanitized(stdout, json_get_string(row, "node"));
-        fputs(": ", stdout);
+        print_text(stdout, "%s: ", json_get_string(row, "node"));
         cli_mirror_print_path(run, row);
-        putchar(' ');
-        text_print_sanitized(stdout, json_get_string(row, "reason"));
+        print_text(stdout, " %s", json_get_string(row, "reason"));
         puts(json_get_bool(row, "repaired") ? "; repaired" : "");
 }
 
@@ -89,10 +82,9 @@ static void print_summary(const struct cli_mirror_context *run, const json_t *ro
 {
         long long files = json_get_integer(row, "files"), mismatches = json_get_integer(row, "mismatches");
 
-        text_print_sanitized(stdout, json_get_string(row, "node"));
-        printf(" (%s): %s: verified %lld file%s, %lld bytes; ",
-               json_get_bool(row, "primary") ? "primary" : "replica", run->mirror->name, files,
-               files == 1 ? "" : "s", json_get_integer(row, "bytes"));
+        print_text(stdout, "%s (%s): %s: verified %lld file%s, %lld bytes; ", json_get_string(row, "node"),
+                   json_get_bool(row, "primary") ? "primary" : "replica", run->mirror->name, files,
+                   files == 1 ? "" : "s", json_get_integer(row, "bytes"));
         if (mismatches == 0)
                 fputs("no mismatches", stdout);
         else
