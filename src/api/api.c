@@ -91,10 +91,9 @@ static void send_status_to_subscribers(struct api *api)
                     uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) > 0)
                         continue;
                 if (!text) {
-                        json_t *json = wrap_in_object("view", current_view_json(api));
+                        json_auto_t *json = wrap_in_object("view", current_view_json(api));
                         text = json_dumps(json, JSON_COMPACT);
                         assert(text);
-                        json_decref(json);
                         n = strlen(text);
                         /* Replace the NUL with a newline. No terminator is needed, because the length is
                          * passed explicitly. */

@@ -2,6 +2,7 @@
 #include "api/client_connection.h"
 
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/log.h"
 
 #include <assert.h>
@@ -116,7 +117,7 @@ void api_client_send(struct api_client *c, json_t *json)
 {
         if (json_object_get(json, "ok"))
                 json_object_set_new(json, "version", json_string(HAVEN_VERSION));
-        char *text = json_dumps(json, JSON_COMPACT);
+        auto_free char *text = json_dumps(json, JSON_COMPACT);
 
         assert(text);
         size_t n = strlen(text);
@@ -124,7 +125,6 @@ void api_client_send(struct api_client *c, json_t *json)
          * explicitly. */
         text[n] = '\n';
         api_client_send_bytes(c, text, n + 1);
-        free(text);
         json_decref(json);
 }
 

@@ -241,7 +241,7 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
 {
         struct request r = {.count = REQUEST_EVENT_COUNT_DEFAULT};
         json_error_t why;
-        json_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, &why);
+        json_auto_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, &why);
         enum api_error result = API_ERROR_INVALID_REQUEST;
 
         const char *name = json_string_value(json_object_get(json, "command"));
@@ -268,7 +268,6 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                 r.type = (enum request_type)kind;
                 result = parse_params(json, &r, error);
         }
-        json_decref(json);
         if (!result)
                 *ret_request = r;
         return result;

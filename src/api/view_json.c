@@ -425,3 +425,13 @@ int view_event_from_json(const json_t *json, struct view_event *e)
         map_event(json_map_reader(json), e);
         return 0;
 }
+
+const json_t *view_json_find(const json_t *object, const char *list, const char *name)
+{
+        const json_t *array = json_object_get(object, list);
+
+        for (size_t i = 0; i < json_array_size(array); i++)
+                if (json_has_string(json_array_get(array, i), "name", name))
+                        return json_array_get(array, i);
+        return NULL;
+}

@@ -25,3 +25,5 @@ int view_event_from_json(const json_t *json, struct view_event *ret_event);
 
 /* Returns a new JSON string for `text`, which need not be valid UTF-8. */
 json_t *view_json_string(const char *text);
+/* Returns the element of the array member `list` whose "name" is `name`, or NULL. The reference is borrowed. */
+const json_t *view_json_find(const json_t *object, const char *list, const char *name);

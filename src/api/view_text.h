@@ -5,6 +5,7 @@
  * `colour` enables ANSI colours. */
 #pragma once
 
+#include "api/print.h"
 #include "api/view.h"
 
 #include <stdio.h>
@@ -33,3 +34,12 @@ const char *view_packet_rejection_hint(const char *reason);
 #define AGE_TEXT_SIZE 32
 /* Formats a duration, given in microseconds, as human-readable text. Returns `text`. */
 const char *view_format_age(int64_t us, char text[static AGE_TEXT_SIZE]);
+
+/* The values are the exit statuses of a Nagios plugin. */
+enum view_health { HEALTH_OK, HEALTH_WARNING, HEALTH_CRITICAL, HEALTH_UNKNOWN };
+
+/* Returns the overall health. A value of `health` that this release does not know yields HEALTH_UNKNOWN. */
+enum view_health view_get_health(const struct view *v);
+/* Prints a summary line, followed by all problems, including those that are too recent to be confirmed.
+ * `now_us` is the current UTC time. */
+void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *to);

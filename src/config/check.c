@@ -4,7 +4,6 @@
 
 #include "base/bytes.h"
 #include "base/parse.h"
-#include "base/text.h"
 #include "config/schema/schema.h"
 #include "config/value/url.h"
 

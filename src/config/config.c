@@ -3,6 +3,7 @@
  * digests (output/digest.h). */
 #include "config/config.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "cluster/timing/delay_stats.h"
 #include "config/build/build.h"
@@ -341,7 +342,7 @@ const char *config_poison_pill_device(const struct config *c)
                 if (config_fence_is_poison_pill(&c->fence[i]))
                         pill = &c->fence[i];
         for (char **o = pill ? pill->option : NULL; o && *o; o++)
-                if (strncmp(*o, "device=", 7) == 0)
+                if (text_starts_with(*o, "device="))
                         return *o + 7;
         return pill ? c->arbiter.device : NULL;
 }

@@ -1,6 +1,7 @@
 /* Classifies the agents of the fence-agents package and the STONITH plugins of cluster-glue by name. */
 #include "config/fence_agents.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -31,7 +32,7 @@ bool fence_agent_is_bmc(const char *program)
 
 const char *fence_agent_plugin(const char *program)
 {
-        return strncmp(program, "stonith:", strlen("stonith:")) == 0 ? program + strlen("stonith:") : NULL;
+        return text_starts_with(program, "stonith:") ? program + strlen("stonith:") : NULL;
 }
 
 bool fence_plugin_name_is_valid(const char *plugin)

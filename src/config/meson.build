@@ -9,7 +9,7 @@ endforeach
 # The definition of a check, which is the only part of the configuration that haven-checker needs.
 config_check_lib = static_library(
   'config_check', 'check.c', 'strict.c', 'parser/argv.c', 'parser/syntax_tree.c', 'parser/unicode.c', 'schema/check.c', 'value/basic.c',
-  'value/check.c', 'value/command.c', 'value/list.c', 'value/url.c', check_type_sources,
+  'value/check.c', 'value/url.c', check_type_sources,
   include_directories: inc, dependencies: [base, base_headers],
   c_args: [optimize_sanitized, '-DCHECK_SETTINGS_ONLY', pq.found() ? '-DHAVE_POSTGRESQL' : [], mariadb.found() ? '-DHAVE_MYSQL' : []])
 config_check = declare_dependency(link_with: config_check_lib, include_directories: inc, dependencies: base)
@@ -18,17 +18,14 @@ resource_table_source = files('resource_table.c')
 config_lib = static_library(
   'config', resource_table_source, resource_settings_sources, 'cluster_settings.c', 'config.c', 'fence_agents.c', 'links.c',
   'node_attributes.c', 'node_overrides.c', 'resource_section.c', 'resource_type.c', 'unfence.c', 'witness_config.c', 'build/build.c',
-  'build/check_ids.c', 'build/director.c', 'build/settings.c', 'build/watch.c', 'output/diff.c',
-  'output/digest.c', 'output/line_iterator.c', 'output/print.c', 'output/secret.c', 'parser/parser.c',
-  'parser/scanner.c', 'parser/source_file.c', 'parser/spelling.c', 'resource/cloud_provider.c', 'resource/freeze.c',
-  'resource/lvm_volume.c', 'resource/mac.c', 'resource/mirror.c', 'resource/mount_point.c', 'resource/nfs.c', 'resource/ocf.c',
-  'resource/replicas.c', 'schema/bgp.c', 'schema/group.c', 'schema/schema.c', 'validate/capacity.c',
-  'validate/check.c', 'validate/constraints.c', 'validate/fence_targets.c',
-  'validate/links.c', 'validate/validate.c', 'validate/watch.c',
-  'validate/resource/address.c', 'validate/resource/bgp.c', 'validate/resource/cloud_provider.c', 'validate/resource/director.c',
-  'validate/resource/drbd.c', 'validate/resource/filesystem.c', 'validate/resource/gluster.c', 'validate/resource/mirror.c',
-  'validate/resource/mount_points.c', 'validate/resource/replication.c',
-  'validate/resource/runs_in.c', 'value/access_list.c', 'value/address.c', 'value/director.c', 'value/group.c', 'value/link.c', 'value/period.c', 'value/quorum.c', 'value/watch.c',
+  'build/check_ids.c', 'build/director.c', 'build/settings.c', 'build/watch.c', 'output/diff.c', 'output/digest.c', 'output/print.c',
+  'output/secret.c', 'parser/parser.c', 'parser/scanner.c', 'parser/source_file.c', 'parser/spelling.c', 'resource/cloud_provider.c',
+  'resource/freeze.c', 'resource/lvm_volume.c', 'resource/mac.c', 'resource/mirror.c', 'resource/mount_point.c', 'resource/nfs.c',
+  'resource/ocf.c', 'resource/replicas.c', 'schema/bgp.c', 'schema/group.c', 'schema/schema.c', 'validate/check.c',
+  'validate/constraints.c', 'validate/fence_targets.c', 'validate/links.c', 'validate/validate.c', 'validate/watch.c',
+  'validate/resource/address.c', 'validate/resource/cloud_provider.c', 'validate/resource/director.c', 'validate/resource/filesystem.c',
+  'validate/resource/gluster.c', 'validate/resource/mirror.c', 'validate/resource/replication.c', 'validate/resource/runs_in.c',
+  'value/address.c', 'value/group.c', 'value/cluster.c', 'value/period.c', 'value/watch.c',
   include_directories: inc,
   c_args: [optimize_sanitized, curl.version().version_compare('<7.87') or curl.version().version_compare('>=8.6') ? ['-DCURL_BEGINS_TLS_IN_LDAP'] : []],
   dependencies: [base, cluster, config_check])

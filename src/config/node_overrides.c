@@ -6,7 +6,6 @@
 #include "config/resource_type.h"
 #include "config/validate/validate.h"
 
-#include <errno.h>
 #include <fnmatch.h>
 #include <net/if.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* Derives SCSI reservation keys, and validates fence sections with `unfence = yes`. */
 #include "config/unfence.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
 
@@ -55,7 +56,7 @@ static bool option_affects_storage_access(const struct config_fence *f, const ch
 
         text_format(name, sizeof(name), "%.*s", (int)strcspn(option, "="), option);
         return config_fence_uses_reservations(f) ? text_list_contains("devices,key,aptpl", name)
-                                                 : strncmp(name, "passw", strlen("passw")) != 0;
+                                                 : !text_starts_with(name, "passw");
 }
 
 uint32_t config_unfence_digest(const struct config *c, const struct config_fence *f, int node)

@@ -6,9 +6,7 @@
 #include "base/text.h"
 #include "config/parser/parser.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 static const char *require_single_value(struct config_tree *t, const struct config_entry *e)
@@ -107,8 +105,7 @@ static void build_witness_config(struct config_tree *t, struct witness_config *c
                 bool first = config_entry_find(t->root, e->keyword) == e;
                 if (e->is_section && strcmp(e->keyword, "cluster") == 0)
                         parse_cluster_section(t, e, c);
-                else if (e->is_section ||
-                         (strcmp(e->keyword, "port") != 0 && strcmp(e->keyword, "address") != 0))
+                else if (e->is_section || !TEXT_IS_ONE_OF(e->keyword, "port", "address"))
                         config_error(t, e->place,
                                      "unknown keyword '%s'; a witness configuration accepts only address, "
                                      "port and cluster",

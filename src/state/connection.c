@@ -2,6 +2,7 @@
  * JSON lines. */
 #include "state/connection.h"
 
+#include "base/cleanup.h"
 #include "base/io.h"
 
 #include <assert.h>
@@ -35,15 +36,13 @@ void connection_set_timeout(struct control_connection *c, int seconds)
 
 int connection_send(struct control_connection *c, json_t *request)
 {
-        char *text = json_dumps(request, JSON_COMPACT);
+        auto_free char *text = json_dumps(request, JSON_COMPACT);
 
         assert(text);
         json_decref(request);
         size_t n = strlen(text);
         text[n++] = '\n'; /* The newline replaces the terminating NUL, because the text is sent by length. */
-        int error = io_send_all(c->fd, text, n);
-        free(text);
-        return error;
+        return io_send_all(c->fd, text, n);
 }
 
 int connection_read_into_buffer(struct control_connection *c)

@@ -1,6 +1,7 @@
 /* Derives check IDs from a hash of the names, and resolves collisions. */
 #include "config/build/check_ids.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 
@@ -42,7 +43,7 @@ void config_assign_check_ids(struct config *c)
                 count += c->group[g].check_count;
         for (size_t i = 0; i < c->node_count; i++)
                 count += c->node[i].check_count;
-        struct check_id_entry *all = config_xcalloc(count + 1, sizeof(*all));
+        auto_free struct check_id_entry *all = config_xcalloc(count + 1, sizeof(*all));
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t k = 0; k < c->group[g].check_count; k++, n++) {
                         snprintf(name, sizeof(name), "%s/%s", c->group[g].name, c->group[g].check[k].name);
@@ -66,5 +67,4 @@ void config_assign_check_ids(struct config *c)
                 if (all[i].check->id > maximum)
                         all[i].check->id = maximum;
         }
-        free(all);
 }

@@ -82,10 +82,10 @@ static struct config_entry *clone_check_for_server(const struct config_entry *e,
         ip_format(&r->ip, address);
         snprintf(port, sizeof(port), "%u", r->port);
         struct config_entry *mine = config_clone_check_for_host(e, address, r->port ? port : NULL);
-        const struct config_setting *w;
+        const struct config_setting *row;
         bool has_port = false;
-        for (size_t i = 0; (w = schema_next_setting("check", e->title, &i));)
-                has_port |= strcmp(w->name, "port") == 0 && strcmp(e->title, "mirror") != 0;
+        for (size_t i = 0; (row = schema_next_setting("check", e->title, &i));)
+                has_port |= strcmp(row->name, "port") == 0 && strcmp(e->title, "mirror") != 0;
         if (has_port && r->port && !config_entry_find(e, "port") && !config_entry_find(e, "socket")) {
                 struct config_entry *setting = config_entry_new("port", NULL, e->place);
                 config_entry_add_value(setting, port, e->place.line);

@@ -3,6 +3,7 @@
  * the copy, and then builds the copy like any other check. */
 #include "config/build/build_internal.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 
@@ -94,10 +95,10 @@ struct config_entry *config_clone_check_for_host(const struct config_entry *chec
                 struct config_entry *to = config_entry_new(from->keyword, from->title, from->place);
                 to->is_section = from->is_section;
                 for (size_t v = 0; v < from->value_count; v++) {
-                        char *text = expand_placeholders(from->value[v].text, host, port,
-                                                         known && known->type == &value_type_allocated_url);
+                        auto_free char *text =
+                                expand_placeholders(from->value[v].text, host, port,
+                                                    known && known->type == &value_type_allocated_url);
                         config_entry_add_value(to, text, from->value[v].line);
-                        free(text);
                 }
                 config_entry_add_child(copy, to);
         }
@@ -118,28 +119,27 @@ char *config_format_check_template(const struct config_entry *check, const struc
         char *result = NULL;
         size_t size;
         FILE *to = config_xopen_memstream(&result, &size);
-        const struct config_setting *w;
+        const struct config_setting *row;
 
-        for (size_t i = 0; (w = schema_next_setting("check", check->title, &i));) {
-                const struct config_entry *setting = config_entry_find(check, w->name);
+        for (size_t i = 0; (row = schema_next_setting("check", check->title, &i));) {
+                const struct config_entry *setting = config_entry_find(check, row->name);
                 /* Omit a setting that the user did not write, and that was set to the monitored host's
                  * name. */
-                if (!setting && (w->defaults_to_host || w->required))
+                if (!setting && (row->defaults_to_host || row->required))
                         continue;
                 if (setting &&
-                    (has_placeholder(setting) || (w->defaults_to_host && setting->value_count == 0))) {
-                        fprintf(to, "%s = %s", w->name, w->is_list ? "{" : "");
+                    (has_placeholder(setting) || (row->defaults_to_host && setting->value_count == 0))) {
+                        fprintf(to, "%s = %s", row->name, row->is_list ? "{" : "");
                         for (size_t v = 0; v < setting->value_count; v++) {
                                 fputs(v ? ", " : "", to);
                                 config_print_quoted(setting->value[v].text, to);
                         }
-                        fputs(w->is_list ? "}\n" : "\n", to);
+                        fputs(row->is_list ? "}\n" : "\n", to);
                         continue;
                 }
-                char *text = config_format_setting(w, &from);
+                auto_free char *text = config_format_setting(row, &from);
                 if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
-                        fprintf(to, "%s = %s\n", w->name, text);
-                free(text);
+                        fprintf(to, "%s = %s\n", row->name, text);
         }
         fclose(to);
         return result;

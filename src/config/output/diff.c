@@ -3,13 +3,13 @@
 
 #include "base/cleanup.h"
 #include "base/parse.h"
+#include "base/text.h"
 #include "config/node_overrides.h"
 #include "config/output/print_internal.h"
 #include "config/output/secret.h"
 #include "config/resource_type.h"
 
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define TARGET(section, configuration) (&(struct setting_target){(void *)(section), configuration})
@@ -34,15 +34,13 @@ static void print_setting_change(const struct config_setting *setting, const cha
          * case. */
         const char *normal =
                 setting->default_value && setting->default_value[0] != '<' ? setting->default_value : "";
-        char *x = secret_mask_setting(setting, old[0] ? old : normal),
-             *y = secret_mask_setting(setting, fresh[0] ? fresh : normal);
+        auto_free char *x = secret_mask_setting(setting, old[0] ? old : normal),
+                       *y = secret_mask_setting(setting, fresh[0] ? fresh : normal);
 
         if (strcmp(x, y) == 0)
                 fprintf(to, "%s: %s: changed\n", who, setting->name);
         else
                 fprintf(to, "%s: %s %s -> %s\n", who, setting->name, x, y);
-        free(x);
-        free(y);
 }
 
 /* Compares the settings of one section in their printed form, and returns the number of differences. Prints
@@ -54,14 +52,12 @@ static int diff_settings(const char *section, const char *kind, const struct set
         int count = 0;
 
         for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));) {
-                char *x = config_format_setting(setting, a), *y = config_format_setting(setting, b);
+                auto_free char *x = config_format_setting(setting, a), *y = config_format_setting(setting, b);
                 if (x && y && strcmp(x, y) != 0) {
                         count++;
                         if (to)
                                 print_setting_change(setting, x, y, who, to);
                 }
-                free(x);
-                free(y);
         }
         return count;
 }
@@ -496,7 +492,7 @@ bool config_can_reload(const struct config *old, const struct config *fresh, con
         char text[200];
         bool possible = true;
 
-        for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(fixed); i++) {
                 if (fixed[i].same)
                         continue;
                 snprintf(

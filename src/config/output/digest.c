@@ -2,7 +2,6 @@
  * virtual service. */
 #include "config/output/digest.h"
 
-#include "config/output/line_iterator.h"
 #include "config/output/print_internal.h"
 #include "config/parser/syntax_tree.h"
 

@@ -1,13 +1,15 @@
 /* Prints a configuration in its canonical form, from which the digest is computed. */
 #include "config/config.h"
-#include "config/output/print_internal.h"
 
+#include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/text.h"
+#include "config/output/print_internal.h"
+#include "config/parser/scanner.h"
 #include "config/parser/syntax_tree.h"
 #include "config/resource_type.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
@@ -16,10 +18,9 @@ void config_print_settings(const char *section, const char *kind, const struct s
         const struct config_setting *setting;
 
         for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));) {
-                char *text = config_format_setting(setting, from);
+                auto_free char *text = config_format_setting(setting, from);
                 if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
                         fprintf(to, "%s%s = %s\n", indent, setting->name, text);
-                free(text);
         }
 }
 
@@ -192,4 +193,59 @@ void config_print_director(const struct config *c, const struct config_director 
                 config_print_pool(c, &d->pool[i], to);
         for (size_t i = 0; i < d->virtual_count; i++)
                 config_print_virtual_service(c, &d->virtual[i], to);
+}
+
+/* --- Reading the canonical text --- */
+
+/* Splits canonical configuration text into lines, and tracks the enclosing sections. */
+
+/* The stack of enclosing sections. For "check http", the name is "check" and the type is "http". */
+struct section_stack {
+        int depth;
+        char name[SCAN_DEPTH_MAX + 1][NAME_SIZE], type[SCAN_DEPTH_MAX + 1][NAME_SIZE];
+};
+
+static void push_section(struct section_stack *s, const char *line)
+{
+        char word[NAME_SIZE] = "", head[2 * NAME_SIZE + 1];
+
+        s->depth++;
+        assert(s->depth <= SCAN_DEPTH_MAX);
+        s->type[s->depth][0] = '\0';
+        /* Copy the line first. sscanf() calls strlen() on its input, which here would be all the remaining
+         * text. */
+        snprintf(head, sizeof(head), "%.*s", (int)strcspn(line, "{\n"), line);
+        sscanf(head, "%31s %31[^ ]", word, s->type[s->depth]);
+        strcpy(s->name[s->depth], schema_subsection_name(s->name[s->depth - 1], word));
+}
+
+static const struct config_setting *find_setting(const struct section_stack *s, const char *name, size_t n)
+{
+        const struct config_setting *setting;
+
+        for (size_t i = 0; (setting = schema_next_setting(s->name[s->depth], s->type[s->depth], &i));)
+                if (strncmp(setting->name, name, n) == 0 && setting->name[n] == '\0')
+                        return setting;
+        return NULL;
+}
+
+void config_for_each_line(const char *text, config_line_fn *on_line, void *user)
+{
+        struct section_stack s = {.depth = 0};
+
+        while (*text) {
+                struct config_line line = {.text = text, .length = strcspn(text, "\n")};
+                const char *end = text + line.length, *word = text + strspn(text, " ");
+                size_t n = strcspn(word, " \n");
+                if (word < end && *word == '}') {
+                        s.depth--;
+                } else if (text_starts_with(word + n, " = ")) {
+                        line.setting = find_setting(&s, word, n);
+                        line.value = word + n + 3;
+                } else if (word < end && end[-1] == '{') {
+                        push_section(&s, word);
+                }
+                on_line(user, &line);
+                text = end + (*end == '\n');
+        }
 }

@@ -15,3 +15,17 @@ void config_print_virtual_service(const struct config *c, const struct config_vi
  * NULL. */
 int config_diff_directors(const struct config_director *a, const struct config_director *b, const char *who,
                           FILE *to);
+
+/* One line, without its newline. */
+struct config_line {
+        const char *text;
+        size_t length;
+        const struct config_setting *setting; /* NULL if the line is not a setting that the schema lists. */
+        const char *value; /* A setting's value, up to the end of the line; NULL for other lines. */
+};
+
+typedef void config_line_fn(void *user, const struct config_line *line);
+
+/* Calls `on_line` for each line of `text`, which must be output of config_print() or one section of such
+ * output. */
+void config_for_each_line(const char *text, config_line_fn *on_line, void *user);

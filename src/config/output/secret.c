@@ -1,12 +1,12 @@
 /* Heuristics that find passwords and tokens in settings, URLs, option lists and command lines. */
 #include "config/output/secret.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
-#include "config/output/line_iterator.h"
+#include "config/output/print_internal.h"
 #include "config/parser/syntax_tree.h"
 #include "config/resource/mirror.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -275,14 +275,13 @@ char *secret_mask_setting(const struct config_setting *setting, const char *text
                         continue;
                 }
                 text = unquote_value(text, raw);
-                char *hidden = masked_copy(hide, raw);
+                auto_free char *hidden = masked_copy(hide, raw);
                 if (strstr(hidden, REDACT_PLACEHOLDER))
                         /* Print without quotes, so that the parser rejects the masked value if this output is
                          * loaded. */
                         fputs(hidden, to);
                 else
                         config_print_quoted(raw, to);
-                free(hidden);
         }
         fclose(to);
         free(raw);
@@ -300,7 +299,7 @@ static bool print_masked_ocf_parameter(const struct config_line *line, FILE *to)
 
         if (!name || !value)
                 abort();
-        char *shown = secret_mask_parameter(name, value + (value[0] == '"'));
+        auto_free char *shown = secret_mask_parameter(name, value + (value[0] == '"'));
         bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_sensitive_name(name);
         if (secret)
                 /* Print without quotes, so that the parser rejects the masked value if this output is
@@ -308,7 +307,6 @@ static bool print_masked_ocf_parameter(const struct config_line *line, FILE *to)
                 fprintf(to, "%s%s\n", name, shown);
         free(name);
         free(value);
-        free(shown);
         return secret;
 }
 
@@ -323,12 +321,11 @@ static void print_masked_line(void *user, const struct config_line *line)
                 return;
         }
         char *value = strndup(line->value, line->length - (size_t)(line->value - line->text));
-        char *hidden = value ? secret_mask_setting(line->setting, value) : NULL;
+        auto_free char *hidden = value ? secret_mask_setting(line->setting, value) : NULL;
         if (!hidden)
                 abort();
         fprintf(to, "%.*s%s\n", (int)(line->value - line->text), line->text, hidden);
         free(value);
-        free(hidden);
 }
 
 void config_print_masked(const struct config *c, FILE *to)

@@ -1,6 +1,7 @@
 /* Parses and formats the command strings in a configuration file. */
 #include "config/parser/argv.h"
 
+#include "base/parse.h"
 #include "config/parser/syntax_tree.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
@@ -44,7 +45,7 @@ static bool reject_lookalike_character(struct argv_splitter *s)
         char trap[CONFUSABLE_TEXT_SIZE];
 
         for (const char *dash = TYPOGRAPHIC_DASHES; *dash && s->length == 0; dash += strlen(dash) + 1)
-                if (strncmp(s->at, dash, strlen(dash)) == 0) {
+                if (text_starts_with(s->at, dash)) {
                         snprintf(s->why, s->why_size,
                                  "has an option that starts with the typographic dash '%s'; use the ASCII "
                                  "character -",

@@ -5,6 +5,7 @@
 #include "base/parse.h"
 #include "config/output/secret.h"
 
+#include "base/cleanup.h"
 #include "config/parser/scanner.h"
 #include "config/parser/source_file.h"
 #include "config/schema/schema.h"
@@ -137,8 +138,9 @@ static char *mask_token(const struct config_parser *parser, const char *word, in
 
 static void report_unexpected_token(struct config_parser *parser)
 {
-        char *word = parser->token == TOKEN_WORD ? mask_token(parser, parser->token_text, parser->token_line)
-                                                 : config_xstrdup(parser->token_text);
+        auto_free char *word = parser->token == TOKEN_WORD
+                                       ? mask_token(parser, parser->token_text, parser->token_line)
+                                       : config_xstrdup(parser->token_text);
 
         if (parser->token == TOKEN_END)
                 report_syntax_error(parser, parser->token_line,
@@ -161,7 +163,6 @@ static void report_unexpected_token(struct config_parser *parser)
                         "unexpected '%.200s'; separate list items with commas, and quote a value that contains "
                         "spaces",
                         word);
-        free(word);
 }
 
 static bool has_setting(const char *section, const char *word)
@@ -198,7 +199,7 @@ static bool is_setting_with_colon(const char *section, const char *word)
 static void report_incomplete_entry(struct config_parser *parser, const char *section, const char *word,
                                     int line, bool has_title)
 {
-        char *shown = mask_token(parser, word, line);
+        auto_free char *shown = mask_token(parser, word, line);
 
         if (strcmp(word, "include") == 0)
                 report_syntax_error(
@@ -225,7 +226,6 @@ static void report_incomplete_entry(struct config_parser *parser, const char *se
                         "syntax error at '%.200s'; write a setting as NAME = VALUE, and quote a value that "
                         "contains spaces",
                         shown);
-        free(shown);
 }
 
 /* The grammar. */
@@ -348,7 +348,7 @@ static void parse_section(struct config_parser *parser, struct config_entry *par
 
 static void parse_file_text(struct config_tree *t, int file, const char *text)
 {
-        char *copy = config_xstrdup(text);
+        auto_free char *copy = config_xstrdup(text);
 
         if (config_scan_text(copy, t, file)) {
                 struct config_parser r = {.tree = t, .file = file, .at = copy, .line = 1};
@@ -358,7 +358,6 @@ static void parse_file_text(struct config_tree *t, int file, const char *text)
         } else {
                 t->incomplete = true;
         }
-        free(copy);
 }
 
 void config_tree_parse_text(struct config_tree *t, const char *name, const char *text)

@@ -4,6 +4,7 @@
 
 #include "config/output/secret.h"
 
+#include "base/parse.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
 
@@ -28,10 +29,8 @@ struct scanner {
         int hidden_brace_line;
 };
 
-static void report_scan_error(struct scanner *s, int line, const char *format, ...)
-        __attribute__((format(printf, 3, 4)));
-
-static void report_scan_error(struct scanner *s, int line, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void report_scan_error(struct scanner *s, int line,
+                                                                    const char *format, ...)
 {
         va_list args;
         char text[512];
@@ -254,7 +253,7 @@ static void scan_next_element(struct scanner *s)
                                   "unexpected ';'; settings do not end with a semicolon, so remove it; if "
                                   "it is part of a value, put the whole value in quotes");
                 s->at++;
-        } else if (strncmp(s->at, "***", 3) == 0) {
+        } else if (text_starts_with(s->at, "***")) {
                 report_scan_error(
                         s, s->line,
                         "*** is a placeholder for a hidden secret; replace *** with the real value, which "

@@ -1,11 +1,11 @@
 /* The names of the providers of a virtual IP, and the value types of their settings. */
 #include "config/resource/cloud_provider.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/argv.h"
 #include "config/schema/schema.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,7 +38,7 @@ const struct value_type type_provider_region = {"a region", parse_region, value_
 static int parse_route_table(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
-        if (strncmp(text, "rtb-", 4) == 0 && text_is_valid_name(text + 4) && strlen(text) < PROVIDER_ID_SIZE)
+        if (text_starts_with(text, "rtb-") && text_is_valid_name(text + 4) && strlen(text) < PROVIDER_ID_SIZE)
                 return config_list_add_unique(SETTING_FIELD(char **, setting, to), text, PROVIDER_TABLES_MAX,
                                               why, size);
         return value_reject(why, size,

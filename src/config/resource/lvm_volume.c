@@ -2,17 +2,20 @@
  * the rest of src/config. */
 #include "config/config.h"
 
+#include "base/parse.h"
+#include "base/text.h"
+
 #include <string.h>
 
 size_t config_lvm_prefix_length(const char *device)
 {
         static const char *const others[] = {"disk/", "block/", "drbd/", "md/"};
-        const char *name = strncmp(device, "/dev/", 5) == 0 ? device + 5 : "";
+        const char *name = text_starts_with(device, "/dev/") ? device + 5 : "";
 
-        for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-                if (strncmp(name, others[i], strlen(others[i])) == 0)
+        for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+                if (text_starts_with(name, others[i]))
                         return 0;
-        if (strncmp(name, "mapper/", 7) != 0) {
+        if (!text_starts_with(name, "mapper/")) {
                 const char *slash = strchr(name, '/');
                 return slash && slash[1] && !strchr(slash + 1, '/') ? (size_t)(slash + 1 - device) : 0;
         }

@@ -1,10 +1,7 @@
 /* Parses, prints and validates virtual MAC addresses. */
 #include "config/resource/mac.h"
 
-#include "base/text.h"
-
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 #include "config/parser/argv.h"
 #include "config/schema/schema.h"
 
-#include <errno.h>
 #include <string.h>
 
 #define EXCLUDES_MAX 512

@@ -6,7 +6,6 @@
 #include "config/strict.h"
 #include "config/validate/validate.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 

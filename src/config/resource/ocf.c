@@ -2,12 +2,12 @@
  * to own data. */
 #include "config/resource/ocf.h"
 
+#include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +39,7 @@ static int parse_agent(const struct config_setting *setting, const struct settin
                        const char *text, char *why, size_t size)
 {
         /* Pacemaker's tools write the prefix "ocf:". */
-        const char *name = strncmp(text, "ocf:", 4) == 0 ? text + 4 : text;
+        const char *name = text_starts_with(text, "ocf:") ? text + 4 : text;
         size_t provider = strcspn(name, ":");
 
         if (name[provider] == '\0' && is_file_name(name, provider))
@@ -139,8 +139,8 @@ static void print_parameter_change(const char *text, const char *old, const char
 
         if (!name)
                 abort();
-        char *before = secret_mask_parameter(name, old ? old : ""),
-             *after = secret_mask_parameter(name, fresh ? fresh : "");
+        auto_free char *before = secret_mask_parameter(name, old ? old : ""),
+                       *after = secret_mask_parameter(name, fresh ? fresh : "");
         if (strcmp(before, after) == 0) {
                 fprintf(to, "%s: %s: changed\n", who, name);
         } else {
@@ -150,8 +150,6 @@ static void print_parameter_change(const char *text, const char *old, const char
                 config_print_quoted(after, to);
                 fputc('\n', to);
         }
-        free(before);
-        free(after);
         free(name);
 }
 

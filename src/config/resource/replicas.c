@@ -18,9 +18,9 @@ static int validate_node_name(const struct setting_target *to, const char *name,
                 uint8_t node[1];
                 size_t count;
         } list = {.node = {0}, .count = 0};
-        const struct config_setting w = {.count_offset = offsetof(struct list, count)};
+        const struct config_setting setting = {.count_offset = offsetof(struct list, count)};
 
-        return value_type_nodes.parse(&w, &(struct setting_target){&list, to->config}, name, why, size);
+        return value_type_nodes.parse(&setting, &(struct setting_target){&list, to->config}, name, why, size);
 }
 
 /* Finds or adds the entry of a node. Returns NULL if there is no such node. */

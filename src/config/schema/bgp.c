@@ -3,7 +3,6 @@
 
 #include "base/text.h"
 
-#include <errno.h>
 #include <stddef.h>
 
 #define BGP_FIELD_SIZE(field) sizeof(((struct config_bgp *)0)->field)

@@ -10,10 +10,10 @@
 
 #define GROUP_OFFSET(field) offsetof(struct config_group, field)
 
-const char *const schema_stop_failure_actions[] = {"block", "reset", "fence", NULL};
+static const char *const schema_stop_failure_actions[] = {"block", "reset", "fence", NULL};
 const char *const schema_failure_actions[] = {"restart", "move",  "stop",    "block",
                                               "ignore",  "fence", "standby", NULL};
-const char *const schema_exclusive_modes[] = {"address", "data", NULL};
+static const char *const schema_exclusive_modes[] = {"address", "data", NULL};
 
 static const char *const initial_states[] = {"started", "stopped", "maintenance", NULL};
 

@@ -2,30 +2,81 @@
  * check.c and in the descriptors of the resource types. */
 #include "config/schema/schema.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/node_attributes.h"
 #include "config/node_overrides.h"
 #include "config/resource_section.h"
 #include "config/resource_type.h"
-#include "config/schema/real_server.h"
 
 #include <assert.h>
 #include <limits.h>
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
+
+/* The rows that several sections of a director share. */
+#define REAL_SERVER_SETTINGS(section)                                                                        \
+        {section,                                                                                            \
+         "forward",                                                                                          \
+         &value_type_choice,                                                                                 \
+         .choices = forward_methods,                                                                         \
+         .offset = REAL_SERVER_OFFSET(forward),                                                              \
+         .default_value = "masq",                                                                            \
+         .help = "packet forwarding method"},                                                                \
+                {section,                                                                                    \
+                 "tunnel",                                                                                   \
+                 &value_type_choice,                                                                         \
+                 .choices = tunnel_types,                                                                    \
+                 .offset = REAL_SERVER_OFFSET(tunnel),                                                       \
+                 .default_value = "ipip",                                                                    \
+                 .help = "encapsulation for forward = tunnel"},                                              \
+                {section,  "tunnel-port", &value_type_int,      .offset = REAL_SERVER_OFFSET(tunnel_port),   \
+                 .min = 0, .max = 65535,  .default_value = "0", .help = "UDP port of a gue tunnel"},         \
+                {section,                                                                                    \
+                 "tunnel-checksum",                                                                          \
+                 &value_type_choice,                                                                         \
+                 .choices = tunnel_checksums,                                                                \
+                 .offset = REAL_SERVER_OFFSET(checksum),                                                     \
+                 .default_value = "none",                                                                    \
+                 .help = "checksum mode of gue and gre tunnels"},                                            \
+                {section,  "weight",     &value_type_int,      .offset = REAL_SERVER_OFFSET(weight),         \
+                 .min = 0, .max = 65535, .default_value = "1", .help = "share of the new connections"},      \
+                {section,                                                                                    \
+                 "connections",                                                                              \
+                 &value_type_int,                                                                            \
+                 .offset = REAL_SERVER_OFFSET(upper_threshold),                                              \
+                 .min = 0,                                                                                   \
+                 .max = 1000000000,                                                                          \
+                 .default_value = "0",                                                                       \
+                 .help = "upper connection threshold; 0 is unlimited"},                                      \
+        {                                                                                                    \
+                section, "connections-again", &value_type_int,                                               \
+                        .offset = REAL_SERVER_OFFSET(lower_threshold), .min = 0, .max = 1000000000,          \
+                        .default_value = "0",                                                                \
+                        .help = "lower connection threshold; 0 is three quarters of the upper one"           \
+        }
+#define HOOK_SETTING(section, word, at, text)                                                                \
+        {                                                                                                    \
+                section, word, &value_type_command, .offset = (at), .default_value = "",                     \
+                                                    .original_default = "", .help = (text)                   \
+        }
+#define HOOK_SETTINGS(section, at, subject)                                                                  \
+        HOOK_SETTING(section, "on-up", (at) + offsetof(struct config_hooks, on_up),                          \
+                     "command to run when the " subject " recovers"),                                        \
+                HOOK_SETTING(section, "on-down", (at) + offsetof(struct config_hooks, on_down),              \
+                             "command to run when the " subject " goes down")
 
 #define SECTION_CACHE_SIZE 64 /* Cache size; there are about forty types of section. */
 
-const char *const schema_lease_gate_policies[] = {"try", "require", "off", NULL};
+static const char *const schema_lease_gate_policies[] = {"try", "require", "off", NULL};
 const char *const schema_alert_events[] = {"down",    "up",       "moved",    "split",  "blocked",
                                            "failing", "flapping", "fenced",   "quorum", "acknowledged",
                                            "unknown", "problem",  "resolved", NULL};
-const char *const schema_mail_tls_modes[] = {"try", "require", "off", NULL};
+static const char *const schema_mail_tls_modes[] = {"try", "require", "off", NULL};
 static const char *const webhook_styles[] = {"haven",   "slack",       "mattermost", "teams",
                                              "discord", "google-chat", NULL};
-const char *const schema_fence_actions[] = {"reboot", "off", NULL};
-const char *const schema_scheduler_flags[] = {"fallback", "port", "flag-3", NULL};
+static const char *const schema_fence_actions[] = {"reboot", "off", NULL};
+static const char *const schema_scheduler_flags[] = {"fallback", "port", "flag-3", NULL};
 static const char *const forward_methods[] = {"masq", "direct", "tunnel", NULL};
 static const char *const tunnel_types[] = {"ipip", "gue", "gre", NULL};
 static const char *const tunnel_checksums[] = {"none", "full", "remote", NULL};
@@ -387,24 +438,25 @@ struct section_cache_entry {
         const struct config_setting *row[SECTION_SETTINGS_MAX + 1];
 };
 
-static bool cache_entry_matches(const struct section_cache_entry *r, const char *section, const char *kind)
+static bool cache_entry_matches(const struct section_cache_entry *entry, const char *section,
+                                const char *kind)
 {
-        return r->valid && strncmp(r->section, section, NAME_SIZE - 1) == 0 &&
-               strncmp(r->type, kind, NAME_SIZE - 1) == 0;
+        return entry->valid && strncmp(entry->section, section, NAME_SIZE - 1) == 0 &&
+               strncmp(entry->type, kind, NAME_SIZE - 1) == 0;
 }
 
-static void fill_cache_entry(struct section_cache_entry *r, const char *section, const char *kind)
+static void fill_cache_entry(struct section_cache_entry *entry, const char *section, const char *kind)
 {
         const struct config_setting *setting;
         size_t n = 0;
 
-        *r = (struct section_cache_entry){.valid = true};
-        snprintf(r->section, sizeof(r->section), "%s", section);
-        snprintf(r->type, sizeof(r->type), "%s", kind);
+        *entry = (struct section_cache_entry){.valid = true};
+        snprintf(entry->section, sizeof(entry->section), "%s", section);
+        snprintf(entry->type, sizeof(entry->type), "%s", kind);
         for (size_t i = 0; (setting = schema_setting_at(i)); i++)
                 if (schema_setting_applies_to(setting, section, kind[0] ? kind : NULL)) {
                         assert(n < SECTION_SETTINGS_MAX);
-                        r->row[n++] = setting;
+                        entry->row[n++] = setting;
                 }
 }
 
@@ -428,9 +480,9 @@ static const struct section_cache_entry *get_cached_settings(const char *section
 
 const struct config_setting *schema_next_setting(const char *section, const char *kind, size_t *i)
 {
-        const struct section_cache_entry *r = get_cached_settings(section, kind ? kind : "");
+        const struct section_cache_entry *entry = get_cached_settings(section, kind ? kind : "");
 
-        return r->row[*i] ? r->row[(*i)++] : NULL;
+        return entry->row[*i] ? entry->row[(*i)++] : NULL;
 }
 
 /* Returns true if the row belongs to `section` or one of its types, as opposed to a nested section. */
@@ -496,5 +548,5 @@ const char *schema_subsection_name(const char *parent, const char *word)
 
 bool schema_section_has_title(const char *section)
 {
-        return strcmp(section, "watchdog") != 0 && strcmp(section, "web") != 0;
+        return !TEXT_IS_ONE_OF(section, "watchdog", "web");
 }

@@ -98,14 +98,8 @@ const struct config_setting *schema_check_setting_at(size_t i);
 extern const struct config_setting schema_group_settings[];
 extern const size_t schema_group_setting_count;
 
-extern const char *const schema_exclusive_modes[];
-extern const char *const schema_lease_gate_policies[];
 extern const char *const schema_alert_events[];
-extern const char *const schema_fence_actions[];
-extern const char *const schema_stop_failure_actions[];
 extern const char *const schema_failure_actions[];
-extern const char *const schema_scheduler_flags[];
-extern const char *const schema_mail_tls_modes[];
 
 /* Stores the names of all settings that `section` can have with any of its types, such as "check tcp" and
  * "check http", in `found`, without duplicates. Returns their number. */
@@ -125,9 +119,9 @@ bool schema_setting_applies_to(const struct config_setting *setting, const char 
 /* Returns the closest entry of `known` if `text` is probably a misspelling of it, otherwise NULL. */
 const char *config_suggest_spelling(const char *text, const char *const *known, size_t count);
 
-void value_strings_add(struct value_strings *t, const char *format, ...)
+void value_strings_add(struct value_strings *strings, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-void value_strings_free(struct value_strings *t);
+void value_strings_free(struct value_strings *strings);
 /* Returns the value in file syntax, such as "{a, b}" for a list, or NULL if there is none. The caller frees
  * the string. */
 char *config_format_setting(const struct config_setting *setting, const struct setting_target *from);
@@ -158,24 +152,33 @@ const char *value_span_text(span s, char text[static SPAN_TEXT_SIZE]);
 /* A pointer to the number of values of a setting that is stored in an array. */
 #define SETTING_COUNT(setting, to) ((size_t *)((char *)(to)->object + (setting)->count_offset))
 
+typedef bool list_equal_fn(const void *a, const void *b);
+
+/* Appends `item` to the array of the setting `setting`. Returns 0, or -EINVAL with the reason in `why` if the array
+ * is full or already has an equal item. */
+int config_array_add_unique(const struct config_setting *setting, const struct setting_target *to,
+                            const void *item, size_t item_size, list_equal_fn *equal, char *why, size_t size);
+
+/* value/address.c */
+extern const struct value_type value_type_label, value_type_inverted_bool, value_type_repeat_count,
+        value_type_routes, value_type_rules, value_type_routing_table, value_type_endpoint;
+/* value/basic.c */
+extern const struct value_type value_type_command, value_type_environment, value_type_optional_choice,
+        value_type_optional_int, value_type_optional_bool, value_type_span, value_type_int, value_type_port,
+        value_type_bool, value_type_choice, value_type_text, value_type_path, value_type_name,
+        value_type_device, value_type_ip, value_type_ips, value_type_events, value_type_signal,
+        value_type_profile, value_type_user;
+/* value/check.c */
 extern const struct value_type value_type_string, value_type_url, value_type_allocated_url, value_type_regex,
         value_type_status_ranges, value_type_headers, value_type_dns_answers, value_type_host,
         value_type_hostnames, value_type_bytes, value_type_file, value_type_line, value_type_interface,
-        value_type_sip_uri, value_type_digest, value_type_unit;                     /* value/check.c */
-extern const struct value_type value_type_command, value_type_environment;          /* value/command.c */
-extern const struct value_type value_type_optional_choice, value_type_optional_int; /* value/basic.c */
-extern const struct value_type value_type_optional_bool;                            /* value/basic.c */
-extern const struct value_type value_type_label, value_type_inverted_bool, value_type_repeat_count,
-        value_type_routes, value_type_rules, value_type_routing_table; /* value/address.c */
-extern const struct value_type value_type_endpoint;                    /* value/director.c */
-/* value/link.c */
-extern const struct value_type value_type_serial_lines, value_type_broadcasts, value_type_multicast_ttl;
-extern const struct value_type value_type_span, value_type_int, value_type_port, value_type_bool,
-        value_type_choice, value_type_text, value_type_path, value_type_name, value_type_device,
-        value_type_ip, value_type_ips, value_type_endpoints, value_type_nodes, value_type_preferences,
-        value_type_groups, value_type_lag, value_type_failback, value_type_restart_limit, value_type_events,
-        value_type_signal, value_type_profile, value_type_user, value_type_fence_agent;
-extern const struct value_type value_type_access_list, value_type_networks; /* value/access_list.c */
+        value_type_sip_uri, value_type_digest, value_type_unit;
+/* value/cluster.c */
+extern const struct value_type value_type_serial_lines, value_type_broadcasts, value_type_multicast_ttl,
+        value_type_endpoints, value_type_fence_agent, value_type_access_list, value_type_networks;
+/* value/group.c */
+extern const struct value_type value_type_nodes, value_type_preferences, value_type_groups, value_type_lag,
+        value_type_failback, value_type_restart_limit;
 /* value/watch.c */
 extern const struct value_type value_type_hosts, value_type_names, value_type_string_list,
         value_type_service_refs, value_type_periods, value_type_watch_placement, value_type_alert_threshold,

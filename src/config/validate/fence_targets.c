@@ -2,6 +2,7 @@
  * the fenced node running. */
 #include "config/validate/validate.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
 #include "config/strict.h"
@@ -69,9 +70,7 @@ static bool are_device_options_subset(const struct config_fence *a, const struct
         for (char **o = a->option; o && *o; o++) {
                 bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," CONNECTION_OPTION_KEYS) ||
                              (fence_agent_plugin(a->agent) && has_key(*o, "hostname"));
-                for (char **other = b->option; !found && other && *other; other++)
-                        found = strcmp(*o, *other) == 0;
-                if (!found)
+                if (!found && !text_is_listed(*o, b->option))
                         return false;
         }
         return true;

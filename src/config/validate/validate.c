@@ -2,6 +2,7 @@
  * the web section, and calls the other files in validate/ for the rest. */
 #include "config/validate/validate.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "config/parser/syntax_tree.h"
@@ -10,7 +11,6 @@
 #include "config/resource_type.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Returns the position of a setting, or of its section if the setting is absent. */
@@ -339,7 +339,7 @@ static void validate_poison_pill(struct config_tree *t, const struct config *c, 
         char text[SPAN_TEXT_SIZE], needed[SPAN_TEXT_SIZE];
 
         for (char **o = f->option; o && *o; o++)
-                if (strncmp(*o, "device=", 7) == 0)
+                if (text_starts_with(*o, "device="))
                         own = *o + 7;
         if (device[0] != '/')
                 config_error(t, f->place,
@@ -383,14 +383,14 @@ static void validate_fence_devices(struct config_tree *t, const struct config *c
                         validate_poison_pill(t, c, f);
                 for (char **o = f->option; o && *o; o++)
                         for (size_t k = 0; f->password_file[0] && k < ARRAY_SIZE(passwords); k++)
-                                if (strncmp(*o, passwords[k], strlen(passwords[k])) == 0)
+                                if (text_starts_with(*o, passwords[k]))
                                         config_error(
                                                 t, f->place,
                                                 "fence %s: the password is set in both 'option' and 'password-file'; "
                                                 "remove the password from 'option'",
                                                 f->name);
                 for (char **o = f->option; o && *o; o++)
-                        if (strncmp(*o, "action=", 7) == 0 || strncmp(*o, "option=", 7) == 0)
+                        if (text_starts_with(*o, "action=") || text_starts_with(*o, "option="))
                                 config_error(
                                         t, f->place,
                                         "fence %s: option %s is not allowed, because haven itself tells the "

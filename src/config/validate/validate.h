@@ -25,16 +25,8 @@ void config_validate_node_check(struct config_tree *t, const struct config_check
  * reported only if config_is_strict() is true. */
 void config_validate_pool_check(struct config_tree *t, const struct config_check *check);
 
-/* Validates that the nodes have enough capacity for the load and the virtual IPs that they may receive.
- * `s` must be the result of config_to_cluster_settings() for `c`. */
-void config_validate_capacity(struct config_tree *t, const struct config *c,
-                              const struct cluster_settings *s);
-
 /* Validates the placement constraints between groups. */
 void config_validate_constraints(struct config_tree *t, const struct config *c);
-/* Reports each entry of `names` that is not a group. `word` is the setting of `g` that lists the names. */
-void config_validate_group_names(struct config_tree *t, const struct config *c, const struct config_group *g,
-                                 const char *word, char *const *names);
 /* Returns the position of the setting `word` in the group, or of the group if the setting is absent. */
 struct config_location config_setting_location(const struct config_tree *t, const struct config_group *g,
                                                const char *word);
@@ -81,9 +73,6 @@ void config_validate_gluster(struct config_tree *t, const struct config *c);
 /* Validates mirrored directories: rejects unsuitable directories, and mirrors that conflict with other
  * resources. */
 void config_validate_mirrors(struct config_tree *t, const struct config *c);
-
-/* Finds mount points that would hide the directories of other resources on the same node. */
-void config_validate_mount_points(struct config_tree *t, const struct config *c);
 
 /* Validates replicated databases and DRBD resources. Rejects configurations that cannot give the replication
  * guarantees, and warns if the guarantees are weaker than the user may expect. */

@@ -1,13 +1,13 @@
 /* Finds unknown names, circular dependencies and contradictory settings in watches and alerts. Called by
  * config_validate(). */
 
-#include "base/text.h"
+#include "base/cleanup.h"
+#include "base/parse.h"
 #include "config/parser/argv.h"
 #include "config/schema/schema.h"
 #include "config/validate/validate.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static void validate_dependency_names(struct config_tree *t, const struct config *c, char *const *depends,
@@ -148,15 +148,13 @@ static void reject_duplicate_command(struct config_tree *t, const struct config 
                     other->subjects || a->unacknowledged.us != other->unacknowledged.us ||
                     a->place.line < other->place.line || (a->place.line == other->place.line && k > i))
                         continue;
-                char *command = argv_join(a->argv), *same = argv_join(other->argv);
+                auto_free char *command = argv_join(a->argv), *same = argv_join(other->argv);
                 if (strcmp(command, same) == 0)
                         config_error(
                                 t, a->place,
                                 "alert %s: the alert defined on %s runs the same command; merge the two alerts and list all events in one section",
                                 config_alert_type_name(a->type),
                                 config_format_location(t, a->place.file, other->place, place));
-                free(command);
-                free(same);
         }
 }
 
@@ -176,11 +174,11 @@ static void validate_alert(struct config_tree *t, const struct config *c, size_t
                         "alert %s: the settings 'user' and 'password-file' must be used together; set both or neither",
                         a->name);
         if (a->type == ALERT_MAIL && a->secret_file[0] && a->tls != MAIL_TLS_REQUIRE &&
-            strncmp(a->server, "smtp://", 7) == 0)
+            text_starts_with(a->server, "smtp://"))
                 config_error(t, a->place,
                              "alert %s: the SMTP password could be sent unencrypted; set tls = require",
                              a->name);
-        if (a->type == ALERT_WEBHOOK && a->secret_file[0] && strncmp(a->url, "http://", 7) == 0)
+        if (a->type == ALERT_WEBHOOK && a->secret_file[0] && text_starts_with(a->url, "http://"))
                 config_error(t, a->place,
                              "alert %s: the bearer token would be sent unencrypted; use an https:// URL",
                              a->name);

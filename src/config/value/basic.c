@@ -2,17 +2,90 @@
  * of values. See struct value_type in schema/schema.h. */
 #include "config/schema/schema.h"
 
+#include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "config/parser/argv.h"
 #include "config/parser/syntax_tree.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
-#include "config/value/list.h"
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* --- Rejections and lists --- */
+
+int value_reject(char *why, size_t size, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(why, size, format, args);
+        va_end(args);
+        text_trim_partial_utf8(why);
+        return -EINVAL;
+}
+
+int value_reject_excess(char *why, size_t size, size_t maximum)
+{
+        return value_reject(why, size, "does not fit in the list; the maximum number of values is %zu",
+                            maximum);
+}
+
+int config_list_add(char ***list, const char *text, size_t maximum, char *why, size_t size)
+{
+        size_t n = 0;
+
+        while (*list && (*list)[n])
+                n++;
+        if (n >= maximum)
+                return value_reject_excess(why, size, maximum);
+        *list = config_xreallocarray(*list, n + 2, sizeof(char *));
+        (*list)[n] = config_xstrdup(text);
+        (*list)[n + 1] = NULL;
+        return 0;
+}
+
+int config_list_add_unique(char ***list, const char *text, size_t maximum, char *why, size_t size)
+{
+        if (text_is_listed(text, *list))
+                return value_reject(why, size, "is listed twice");
+        return config_list_add(list, text, maximum, why, size);
+}
+
+int config_array_add_unique(const struct config_setting *setting, const struct setting_target *to,
+                            const void *item, size_t item_size, list_equal_fn *equal, char *why, size_t size)
+{
+        size_t *count = SETTING_COUNT(setting, to);
+        char *list = SETTING_FIELD(char, setting, to);
+
+        for (size_t i = 0; i < *count; i++)
+                if (equal(list + i * item_size, item))
+                        return value_reject(why, size, "is listed twice");
+        if (*count == (size_t)setting->max)
+                return value_reject_excess(why, size, *count);
+        memcpy(list + (*count)++ * item_size, item, item_size);
+        return 0;
+}
+
+void config_list_format(const struct config_setting *setting, const struct setting_target *from,
+                        struct value_strings *to)
+{
+        for (char **text = *SETTING_FIELD(char **, setting, from); text && *text; text++)
+                value_strings_add(to, "%s", *text);
+}
+
+void config_list_free(const struct config_setting *setting, const struct setting_target *of)
+{
+        argv_free(*SETTING_FIELD(char **, setting, of));
+        *SETTING_FIELD(char **, setting, of) = NULL;
+}
+
+/* --- The basic types --- */
 
 bool schema_setting_applies_to(const struct config_setting *setting, const char *section, const char *kind)
 {
@@ -24,7 +97,7 @@ bool schema_setting_applies_to(const struct config_setting *setting, const char 
                (kind && setting->section[n] == ' ' && strcmp(setting->section + n + 1, kind) == 0);
 }
 
-void value_strings_add(struct value_strings *t, const char *format, ...)
+void value_strings_add(struct value_strings *strings, const char *format, ...)
 {
         va_list args;
         char *text;
@@ -34,21 +107,21 @@ void value_strings_add(struct value_strings *t, const char *format, ...)
         va_end(args);
         if (n == -1)
                 abort();
-        t->text = config_xreallocarray(t->text, t->count + 1, sizeof(char *));
-        t->text[t->count++] = text;
+        strings->text = config_xreallocarray(strings->text, strings->count + 1, sizeof(char *));
+        strings->text[strings->count++] = text;
 }
 
-void value_strings_free(struct value_strings *t)
+void value_strings_free(struct value_strings *strings)
 {
-        for (size_t i = 0; i < t->count; i++)
-                free(t->text[i]);
-        free(t->text);
-        *t = (struct value_strings){0};
+        for (size_t i = 0; i < strings->count; i++)
+                free(strings->text[i]);
+        free(strings->text);
+        *strings = (struct value_strings){0};
 }
 
 static bool needs_no_quotes(const char *text)
 {
-        bool plain = text[0] != '\0' && strncmp(text, "//", 2) != 0;
+        bool plain = text[0] != '\0' && !text_starts_with(text, "//");
 
         for (const char *c = text; *c && plain; c++)
                 plain = isalnum((unsigned char)*c) || strchr("._-/:@%", *c);
@@ -188,7 +261,7 @@ const struct value_type value_type_port = {"a port", parse_port, format_port};
 static int parse_bool(const struct config_setting *setting, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        if (strcmp(text, "yes") != 0 && strcmp(text, "no") != 0)
+        if (!TEXT_IS_ONE_OF(text, "yes", "no"))
                 return value_reject(why, size, "is not valid; use yes or no");
         *SETTING_FIELD(bool, setting, to) = text[0] == 'y';
         return 0;
@@ -346,7 +419,7 @@ static const char *fstab_tag_to_directory(const char *text, size_t *ret_skip)
                                              {"PARTLABEL=", "partlabel"}};
 
         for (size_t i = 0; i < ARRAY_SIZE(tag); i++)
-                if (strncmp(text, tag[i][0], strlen(tag[i][0])) == 0) {
+                if (text_starts_with(text, tag[i][0])) {
                         *ret_skip = strlen(tag[i][0]);
                         return tag[i][1];
                 }
@@ -411,7 +484,7 @@ const struct value_type value_type_user = {"a user name", parse_user, value_form
 static int parse_device(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
 {
-        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0)
+        if (strpbrk(text, "/: \t") || TEXT_IS_ONE_OF(text, ".", ".."))
                 return value_reject(why, size,
                                     "is not a valid interface name; it cannot contain '/', ':' or spaces");
         return parse_user_or_interface_name(setting, to, text, why, size);
@@ -479,3 +552,74 @@ static void format_ip_list(const struct config_setting *setting, const struct se
 }
 
 const struct value_type value_type_ips = {"addresses", parse_ip_list_item, format_ip_list};
+
+/* --- Commands --- */
+
+/* The value types for running a program: commands, lists of NAME=VALUE pairs, and signals. */
+
+static int parse_command(const struct config_setting *setting, const struct setting_target *to,
+                         const char *text, char *why, size_t size)
+{
+        char **argv = argv_split(text, why, size);
+
+        if (!argv)
+                return -EINVAL;
+        *SETTING_FIELD(char **, setting, to) = argv;
+        return 0;
+}
+
+void value_format_command(const struct config_setting *setting, const struct setting_target *from,
+                          struct value_strings *to)
+{
+        char **argv = *SETTING_FIELD(char **, setting, from);
+        auto_free char *text = argv ? argv_join(argv) : NULL;
+
+        if (!text)
+                return;
+        value_strings_add(to, "%s", text);
+}
+
+const struct value_type value_type_command = {"a command", parse_command, value_format_command,
+                                              config_list_free};
+
+#define ENVIRONMENT_ENTRIES_MAX 1024
+
+static int parse_environment(const struct config_setting *setting, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
+{
+        char ***list = SETTING_FIELD(char **, setting, to);
+        size_t name = strcspn(text, "=");
+
+        /* The name in a 'plug' entry is that of a node, which may begin with a digit. */
+        if (text[name] != '=' || name == 0 ||
+            (isdigit((unsigned char)text[0]) && strcmp(setting->name, "plug") != 0))
+                return value_reject(why, size, "is not in the form NAME=VALUE");
+        for (size_t n = 0; *list && (*list)[n]; n++) {
+                if (strncmp((*list)[n], text, name + 1) == 0)
+                        return value_reject(why, size,
+                                            "sets %.*s a second time; remove one of the two entries",
+                                            (int)(name < 64 ? name : 64), text);
+        }
+        return config_list_add(list, text, ENVIRONMENT_ENTRIES_MAX, why, size);
+}
+
+const struct value_type value_type_environment = {"settings", parse_environment, config_list_format,
+                                                  config_list_free};
+
+static int parse_signal(const struct config_setting *setting, const struct setting_target *to,
+                        const char *text, char *why, size_t size)
+{
+        const char *name = text_starts_with(text, "SIG") ? text + 3 : text;
+
+        for (int i = 1; i < 32; i++) {
+                const char *known = sigabbrev_np(i);
+                if (known && strcmp(known, name) == 0) {
+                        text_copy(SETTING_FIELD(char, setting, to),
+                                  sizeof(((struct config_process_resource *)0)->stop_signal), name);
+                        return 0;
+                }
+        }
+        return value_reject(why, size, "is not a valid signal; use a name such as TERM, INT or QUIT");
+}
+
+const struct value_type value_type_signal = {"a signal", parse_signal, value_format_text};

@@ -2,8 +2,8 @@
  * allocated, and belong to the check. */
 #include "config/schema/schema.h"
 
+#include "base/parse.h"
 #include "base/perl_regex.h"
-#include "base/text.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
 #include "config/value/url.h"
@@ -54,7 +54,7 @@ const struct value_type value_type_string = {"a string", parse_string, value_for
  * worthwhile. */
 static bool is_valid_url(const char *text, char *why, size_t size)
 {
-        size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
+        size_t scheme = text_starts_with(text, "http://") ? 7 : text_starts_with(text, "https://") ? 8 : 0;
         size_t authority = strcspn(text + scheme, "/?#");
         const char *at = memrchr(text + scheme, '@', authority), *host = at ? at + 1 : text + scheme;
         size_t n = (size_t)(text + scheme + authority - host);
@@ -332,7 +332,7 @@ const struct value_type value_type_file = {"a path", parse_file_path, value_form
 static int parse_interface(const struct config_setting *setting, const struct setting_target *to,
                            const char *text, char *why, size_t size)
 {
-        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0)
+        if (strpbrk(text, "/: \t") || TEXT_IS_ONE_OF(text, ".", ".."))
                 return value_reject(why, size,
                                     "is not a valid interface name; it cannot contain '/', ':' or spaces");
         return parse_string(setting, to, text, why, size);
@@ -380,7 +380,7 @@ const struct value_type value_type_line = {"a string", parse_single_line, value_
 static int parse_sip_uri(const struct config_setting *setting, const struct setting_target *to,
                          const char *text, char *why, size_t size)
 {
-        bool bad = strncmp(text, "sip:", 4) != 0 && strncmp(text, "sips:", 5) != 0;
+        bool bad = !text_starts_with(text, "sip:") && !text_starts_with(text, "sips:");
 
         for (const char *c = text; *c; c++)
                 bad |= !isgraph((unsigned char)*c) || strchr("<>\"", *c);

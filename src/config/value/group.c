@@ -5,7 +5,6 @@
 #include "base/parse.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -124,7 +123,7 @@ static int parse_failback(const struct config_setting *setting, const struct set
                 g->policy.failback = FAILBACK_MANUAL;
                 return 0;
         }
-        if (strncmp(text, "after", 5) == 0 && (text[5] == ' ' || text[5] == '\t') &&
+        if (text_starts_with(text, "after") && (text[5] == ' ' || text[5] == '\t') &&
             span_parse(skip_blanks(text + 5), &g->policy.failback_after) == 0 &&
             g->policy.failback_after.us > 0) {
                 g->policy.failback = FAILBACK_AFTER;
@@ -158,7 +157,7 @@ static int parse_restart_limit(const struct config_setting *setting, const struc
         long n = strtol(text, &end, 10);
         const char *at = skip_blanks(end);
 
-        if (!isdigit((unsigned char)text[0]) || end == at || strncmp(at, "in", 2) != 0 ||
+        if (!isdigit((unsigned char)text[0]) || end == at || !text_starts_with(at, "in") ||
             (at[2] != ' ' && at[2] != '\t') || span_parse(skip_blanks(at + 2), &g->restart_window) < 0 ||
             g->restart_window.us == 0)
                 return value_reject(why, size, "is not valid; write NUMBER in TIME, such as \"3 in 5m\"");

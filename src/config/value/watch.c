@@ -152,7 +152,7 @@ static int parse_count_and_window(const char *text, long *ret_n, span *ret_windo
         *ret_window = SPAN_ZERO;
         *ret_n = strtol(text, &end, 10);
         at = end + strspn(end, " \t");
-        if (isdigit((unsigned char)text[0]) && end != at && strncmp(at, "in", 2) == 0 &&
+        if (isdigit((unsigned char)text[0]) && end != at && text_starts_with(at, "in") &&
             (at[2] == ' ' || at[2] == '\t'))
                 (void)span_parse(at + 2 + strspn(at + 2, " \t"), ret_window);
         return ret_window->us <= 0 || ret_window->us > 365 * 86400000000LL ? -EINVAL : 0;
@@ -319,7 +319,7 @@ const struct value_type value_type_mail_sender = {"an email address", parse_send
 static int parse_mail_server(const struct config_setting *setting, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
-        size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) == 0 ? 8 : 0;
+        size_t scheme = text_starts_with(text, "smtp://") ? 7 : text_starts_with(text, "smtps://") ? 8 : 0;
 
         if (scheme == 0 || text[scheme] == '\0' || strpbrk(text + scheme, "/@ \t"))
                 return value_reject(

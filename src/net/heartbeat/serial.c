@@ -37,7 +37,7 @@
 /* The size of the buffer for the name of another program that has the device open. */
 #define TTY_OWNER_SIZE 64
 
-/* Returns the termios constant for a baud rate, or B0. The table has the rates that config/value/link.c
+/* Returns the termios constant for a baud rate, or B0. The table has the rates that config/value/cluster.c
  * accepts. */
 static speed_t baud_to_speed(int baud)
 {

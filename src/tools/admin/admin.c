@@ -3,6 +3,7 @@
 
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -39,12 +40,9 @@ bool admin_fail(char why[static ADMIN_ERROR_SIZE], const char *format, ...)
 json_t *admin_encode_base64(const char *text)
 {
         size_t n = strlen(text), size = sodium_base64_encoded_len(n, BASE64_VARIANT);
-        char *encoded = config_xcalloc(size, 1);
-        json_t *value =
-                json_string(sodium_bin2base64(encoded, size, (const uint8_t *)text, n, BASE64_VARIANT));
+        auto_free char *encoded = config_xcalloc(size, 1);
 
-        free(encoded);
-        return value;
+        return json_string(sodium_bin2base64(encoded, size, (const uint8_t *)text, n, BASE64_VARIANT));
 }
 
 char *admin_decode_base64(const json_t *value)
@@ -76,13 +74,12 @@ json_t *admin_sanitize_text(const char *text)
 
 void admin_print_error(const char *why)
 {
-        char *copy = config_xstrdup(why);
+        auto_free char *copy = config_xstrdup(why);
 
         fflush(stdout);
         for (char *line, *rest = copy; (line = strsep(&rest, "\n"));)
                 if (line[0])
                         fprintf(stderr, "haven: %s\n", text_sanitize(line));
-        free(copy);
 }
 
 void admin_print_json(const json_t *result)
@@ -97,7 +94,7 @@ static bool is_unknown_command(const json_t *response)
 {
         static const char prefix[] = "unknown command ";
 
-        return strcmp(json_get_string(response, "code"), "unknown-command") == 0 ||
+        return json_has_string(response, "code", "unknown-command") ||
                text_starts_with(json_get_string(response, "error"), prefix);
 }
 

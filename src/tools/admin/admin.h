@@ -64,3 +64,11 @@ bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADM
 void admin_print_error(const char *why);
 /* Prints the result of a command for --json. */
 void admin_print_json(const json_t *result);
+
+/* Replaces the key file with `keys`, an array of {"number": N, "secret": HEX}, and reloads havend. If the
+ * reload fails, the previous file is restored. */
+bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static ADMIN_ERROR_SIZE]);
+
+/* Collects this node's configuration, status and logs for `haven report`. Returns {"files": {NAME: TEXT,
+ * ...}}, where TEXT is encoded in base64 and has its secrets masked. */
+json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);

@@ -102,7 +102,7 @@ struct channel *admin_channel_accept(const struct config *c, int fd, char why[st
 
 void admin_channel_send(struct channel *channel, const json_t *message)
 {
-        char *text = json_dumps(message, JSON_COMPACT);
+        auto_free char *text = json_dumps(message, JSON_COMPACT);
 
         if (!text)
                 abort();
@@ -116,7 +116,6 @@ void admin_channel_send(struct channel *channel, const json_t *message)
         }
         (void)channel_flush(channel);
         sodium_memzero(text, size);
-        free(text);
 }
 
 json_t *admin_channel_receive(struct channel *channel)

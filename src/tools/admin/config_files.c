@@ -2,6 +2,7 @@
  * is an equivalent single file without includes. */
 #include "tools/admin/config_files.h"
 
+#include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/json.h"
@@ -38,11 +39,9 @@ static void build_staging_paths(const char *main, const json_t *file, const char
  * one atomic step, so a single file with all includes expanded is then installed first. */
 static bool may_have_includes(const json_t *snapshot)
 {
-        char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
-        bool may = strstr(text, "include") != NULL;
+        auto_free char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
 
-        free(text);
-        return may;
+        return strstr(text, "include") != NULL;
 }
 
 bool admin_file_differs(const char *path, const json_t *file)
@@ -61,13 +60,12 @@ bool admin_file_differs(const char *path, const json_t *file)
 static bool stage_file(struct staging_paths *p, const json_t *text, mode_t mode,
                        char why[static ADMIN_ERROR_SIZE])
 {
-        char *bytes = admin_decode_base64(text);
+        auto_free char *bytes = admin_decode_base64(text);
         struct stat st;
         bool exists = stat(p->path, &st) == 0;
 
         directory_create_parents(p->staged_path);
         int error = -file_replace(p->staged_path, bytes, strlen(bytes), 0600);
-        free(bytes);
         if (!error && exists && chown(p->staged_path, st.st_uid, st.st_gid) == -1)
                 error = errno;
         if (!error && chmod(p->staged_path, exists ? st.st_mode & (mode | 0770) & 0775 : mode & 0644) == -1)
@@ -138,12 +136,11 @@ static void remove_obsolete_files(const char *main, const json_t *snapshot, cons
  * only on this node. */
 static bool parses_to_same_config(const char *main, const json_t *snapshot)
 {
-        char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
+        auto_free char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
         struct config *c = config_parse(text, main, NULL, NULL);
         bool same = c && snapshot_matches_config(snapshot, c);
 
         config_free(c);
-        free(text);
         return same;
 }
 

@@ -114,7 +114,7 @@ bool admin_history_main(const char *run_dir, const json_t *a, char why[static AD
                 return false;
         }
         (void)admin_session_request_all(s, json_pack("{s:s}", "op", "history"), why);
-        json_t *result = json_pack("{s:o}", "versions", list_versions(s));
+        json_auto_t *result = json_pack("{s:o}", "versions", list_versions(s));
         (void)admin_session_request_all(s, json_pack("{s:s}", "op", "status"), why);
         json_object_set_new(result, "nodes", list_node_versions(s));
         if (json_get_bool(a, "json")) {
@@ -123,7 +123,6 @@ bool admin_history_main(const char *run_dir, const json_t *a, char why[static AD
                 print_versions(json_object_get(result, "versions"));
                 print_nodes(json_object_get(result, "nodes"));
         }
-        json_decref(result);
         admin_session_free(s);
         return true;
 }

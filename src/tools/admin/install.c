@@ -2,6 +2,7 @@
  * local edits. */
 #include "tools/admin/install.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -88,12 +89,11 @@ static void inspect_local_files(const struct daemon_options *o, const json_t *ve
                                 struct local_config_files *local)
 {
         const json_t *files = json_object_get(version_snapshot_to_install(version), "files");
-        json_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
+        json_auto_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
         char path[PATH_MAX];
 
         local->disk = snapshot_from_disk(o->config);
         local->installed = json_incref(json_object_get(marker, "snapshot"));
-        json_decref(marker);
         local->origin = access(o->config, F_OK) == 0
                                 ? determine_config_files_origin(local->disk, local->installed, version)
                                 : ORIGIN_KNOWN_VERSION;
@@ -147,15 +147,14 @@ static json_t *check_candidate_config(const struct daemon_options *o, const char
         json_decref(response);
         if (!check)
                 return NULL;
-        char *output = admin_run_haven_cli(o->run_dir,
-                                           (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
+        auto_free char *output = admin_run_haven_cli(
+                o->run_dir, (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
         if (good) {
                 add_warnings(output, path, notes);
         } else {
                 admin_fail(why, "%s", output);
                 json_decref(check);
         }
-        free(output);
         return good ? check : NULL;
 }
 
@@ -195,11 +194,7 @@ bool install_prepare_arbiter_change(const struct daemon_options *o, const json_t
         instant end = instant_add(instant_now(), span_s(10));
 
         while (json_get_bool(check, "changes_arbiter")) {
-                json_t *response = admin_daemon_request(
-                        o->run_dir,
-                        json_pack("{s:s, s:s}", "command", "admin", "operation", "record-arbiter"), why);
-                bool recorded = response != NULL;
-                json_decref(response);
+                bool recorded = admin_request_daemon_operation(o->run_dir, "record-arbiter", why);
                 if (recorded || instant_reached(instant_now(), end))
                         return recorded;
                 usleep(50000);
@@ -268,7 +263,7 @@ bool install_stage_version(const struct daemon_options *o, const json_t *version
 static bool replace_files(const struct daemon_options *o, const json_t *version, json_t *notes,
                           char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *old = json_array();
+        json_auto_t *old = json_array();
         struct local_config_files local;
 
         inspect_local_files(o, version, &local);
@@ -282,7 +277,6 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
         bool good =
                 snapshot_files_equal(local.disk, version_snapshot_to_install(version)) ||
                 admin_files_install_staged(o->config, version_snapshot_to_install(version), old, notes, why);
-        json_decref(old);
         free_local_files(&local);
         return good;
 }
@@ -318,13 +312,12 @@ bool install_activate_version(const struct daemon_options *o, const json_t *vers
                  (long long)json_get_integer(version, "number"), json_get_string(version, "user"),
                  json_get_string(version, "node"),
                  version_get_state(version) == VERSION_REVERTED ? "was reverted" : "is in effect");
-        json_t *marker = json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
-                                   version_get_state(version) == VERSION_REVERTED, "snapshot",
-                                   version_snapshot_to_install(version));
+        json_auto_t *marker = json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
+                                        version_get_state(version) == VERSION_REVERTED, "snapshot",
+                                        version_snapshot_to_install(version));
         /* A failure to record the installed version is harmless. The installation is then repeated, and finds
          * nothing to change. */
         (void)version_store_write(o, INSTALLED_MARKER_FILE, marker, ignored);
-        json_decref(marker);
         return true;
 }
 
@@ -390,11 +383,10 @@ bool install_version_if_needed(const struct daemon_options *o, const json_t *ver
                 return true;
         if (version_get_state(version) == VERSION_REVERTED)
                 stop_added_groups(o, version);
-        json_t *notes = json_array(), *check = install_check_version(o, version, false, false, notes, why);
+        json_auto_t *notes = json_array(),
+                    *check = install_check_version(o, version, false, false, notes, why);
         bool good = check && install_stage_version(o, version, notes, why) &&
                     install_activate_version(o, version, notes, why);
         log_result(o, version, notes, good ? NULL : why);
-        json_decref(check);
-        json_decref(notes);
         return good;
 }

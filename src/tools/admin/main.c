@@ -22,10 +22,9 @@ static const struct {
 static int run_command(size_t i, const char *run_dir, const char *arguments)
 {
         char why[ADMIN_ERROR_SIZE];
-        json_t *a = json_loads(arguments, 0, NULL);
+        json_auto_t *a = json_loads(arguments, 0, NULL);
         bool good = commands[i].run(run_dir, a, why);
 
-        json_decref(a);
         if (fflush(stdout) != 0 && good)
                 good = admin_fail(why, "the command succeeded, but its output could not be written");
         if (!good)

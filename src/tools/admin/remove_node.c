@@ -4,6 +4,7 @@
  * marker, and then removes all marked bytes in one pass. */
 #include "tools/admin/remove_node.h"
 
+#include "base/parse.h"
 #include "config/parser/scanner.h"
 
 #include <stdlib.h>
@@ -160,7 +161,7 @@ static bool is_line_emptied(const char *line, size_t length)
 {
         const char *rest = line + strspn(line, BLANKS "\1");
 
-        return memchr(line, DELETED_MARKER, length) && (strchr("\n#", *rest) || strncmp(rest, "//", 2) == 0);
+        return memchr(line, DELETED_MARKER, length) && (strchr("\n#", *rest) || text_starts_with(rest, "//"));
 }
 
 static void remove_marked_bytes(char *text, bool keep_lines)

@@ -4,7 +4,7 @@
  * step apart, and always have a key in common. Before the first step, the command sends this node's keys to
  * all nodes. If an earlier rotation was interrupted, this brings all nodes to the same step, from which the
  * rotation continues. */
-#include "tools/admin/rotate_key.h"
+#include "tools/admin/admin.h"
 
 #include "base/json.h"
 #include "net/heartbeat/key.h"
@@ -51,11 +51,10 @@ static bool replace_keys(const char *run_dir, const char *path, const struct key
 
         if (error)
                 return admin_fail(why, "cannot write %s: %s", path, strerror(-error));
-        json_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "reload"), why);
+        json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "reload"), why);
         bool good = response != NULL;
         if (!good)
                 (void)key_save(path, old);
-        json_decref(response);
         return good;
 }
 
@@ -150,9 +149,8 @@ bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static
                     run_rotation_steps(s, &keys, json_get_bool(a, "json"), why);
 
         if (good && json_get_bool(a, "json")) {
-                json_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", keys.count == 1);
+                json_auto_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", keys.count == 1);
                 admin_print_json(result);
-                json_decref(result);
         }
         key_wipe(&keys);
         admin_session_free(s);

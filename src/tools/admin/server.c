@@ -5,13 +5,12 @@
 #include "base/log.h"
 #include "base/path.h"
 #include "base/text.h"
+#include "tools/admin/admin.h"
 #include "tools/admin/change/named_files.h"
-#include "tools/admin/change/start_prediction.h"
+#include "tools/admin/change/prediction.h"
 #include "tools/admin/channel.h"
 #include "tools/admin/config_files.h"
 #include "tools/admin/install.h"
-#include "tools/admin/rotate_key.h"
-#include "tools/admin/support_report.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -131,7 +130,7 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
                                       char why[static ADMIN_ERROR_SIZE])
 {
         json_t *version = config_version_from_request(request, why), *notes = json_array(), *response = NULL;
-        json_t *check =
+        json_auto_t *check =
                 version ? install_check_version(s->options, version, may_overwrite_local_edit(s, request),
                                                 version_get_state(version) == VERSION_UNCONFIRMED, notes, why)
                         : NULL;
@@ -152,7 +151,6 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
                                 : NULL);
         else
                 discard_staged_version(s);
-        json_decref(check);
         json_decref(notes);
         return response;
 }
@@ -258,9 +256,8 @@ int admin_serve_main(const struct daemon_options *o)
         }
         s.pending_files = json_array();
         for (json_t *request; (request = admin_channel_receive(channel)); json_decref(request)) {
-                json_t *response = dispatch_request(&s, request);
+                json_auto_t *response = dispatch_request(&s, request);
                 admin_channel_send(channel, response);
-                json_decref(response);
         }
         discard_staged_version(&s);
         named_files_discard(s.pending_files);

@@ -2,6 +2,7 @@
  * server.c answers. */
 #include "tools/admin/session.h"
 
+#include "api/view_json.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
@@ -11,12 +12,9 @@
 
 static bool is_node_online(const json_t *status, const char *name)
 {
-        const json_t *nodes = json_object_get(status, "nodes");
+        const json_t *node = view_json_find(status, "nodes", name);
 
-        for (size_t i = 0; i < json_array_size(nodes); i++)
-                if (strcmp(json_get_string(json_array_get(nodes, i), "name"), name) == 0)
-                        return strcmp(json_get_string(json_array_get(nodes, i), "state"), "offline") != 0;
-        return false;
+        return node && !json_has_string(node, "state", "offline");
 }
 
 struct admin_session *admin_session_new(const char *run_dir, char why[static ADMIN_ERROR_SIZE])

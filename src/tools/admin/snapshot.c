@@ -1,6 +1,8 @@
 /* Creates and compares snapshots of the configuration files for haven-admin. */
 #include "tools/admin/snapshot.h"
 
+#include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/parser.h"
@@ -39,14 +41,13 @@ static ssize_t read_config_files(const char *path, json_t *files)
         config_tree_parse_file(&t, path);
         for (size_t i = 0; i < t.file_count; i++) {
                 const char *name = strncmp(path, t.file[i], prefix) == 0 ? t.file[i] + prefix : t.file[i];
-                char *text = config_source_read_file(t.file[i], why);
+                auto_free char *text = config_source_read_file(t.file[i], why);
                 struct stat st;
                 complete &= text && stat(t.file[i], &st) == 0 &&
                             json_array_append_new(files, json_pack("{s:s, s:i, s:o}", "name", i ? name : "",
                                                                    "mode", (int)(st.st_mode & 0644), "text",
                                                                    admin_encode_base64(text))) == 0;
                 total += text ? strlen(text) : 0;
-                free(text);
         }
         config_tree_destroy(&t);
         return complete ? (ssize_t)total : -1;
@@ -108,8 +109,8 @@ json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[
 json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
                               char why[static ADMIN_ERROR_SIZE])
 {
-        char *old = admin_decode_base64(json_object_get(snapshot_find_file(disk, ""), "text")),
-             *text = remove_node_from_text(old, node, false);
+        auto_free char *old = admin_decode_base64(json_object_get(snapshot_find_file(disk, ""), "text")),
+                       *text = remove_node_from_text(old, node, false);
         struct config *c = config_parse(text, path, NULL, NULL);
         json_t *snapshot = NULL;
 
@@ -120,17 +121,14 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
         } else {
                 /* The removal has failed. Repeat it without deleting emptied lines, so that the printed
                  * errors have the line numbers of the original file. */
-                char *numbered = remove_node_from_text(old, node, true);
+                auto_free char *numbered = remove_node_from_text(old, node, true);
                 config_free(config_parse(numbered, path, print_error, NULL));
-                free(numbered);
                 admin_fail(
                         why,
                         "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",
                         node, c ? "its section is in an included file" : "that would cause the errors above");
         }
         config_free(c);
-        free(text);
-        free(old);
         return snapshot;
 }
 
@@ -158,12 +156,7 @@ json_t *snapshot_from_config(const struct config *c)
 
 const json_t *snapshot_find_file(const json_t *snapshot, const char *name)
 {
-        const json_t *files = json_object_get(snapshot, "files");
-
-        for (size_t i = 0; i < json_array_size(files); i++)
-                if (strcmp(json_get_string(json_array_get(files, i), "name"), name) == 0)
-                        return json_array_get(files, i);
-        return NULL;
+        return view_json_find(snapshot, "files", name);
 }
 
 bool snapshot_files_equal(const json_t *a, const json_t *b)
@@ -199,9 +192,7 @@ const char *snapshot_file_path(const char *main, const json_t *file, char path[s
 
 struct config *snapshot_parse_config(const json_t *snapshot)
 {
-        char *text = admin_decode_base64(json_object_get(snapshot, "flat"));
-        struct config *c = config_parse(text, "configuration", NULL, NULL);
+        auto_free char *text = admin_decode_base64(json_object_get(snapshot, "flat"));
 
-        free(text);
-        return c;
+        return config_parse(text, "configuration", NULL, NULL);
 }

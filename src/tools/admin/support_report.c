@@ -1,6 +1,7 @@
 /* `haven report`: collects the state of all nodes into a tar archive for a support request. */
-#include "tools/admin/support_report.h"
+#include "tools/admin/admin.h"
 
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/output/secret.h"
@@ -40,10 +41,9 @@ static const struct report_source {
 
 static void add_masked_file(json_t *files, const char *name, const json_t *words, char *text)
 {
-        char *masked = mask_secrets_in_text(words, redact_secrets(text));
+        auto_free char *masked = mask_secrets_in_text(words, redact_secrets(text));
 
         json_object_set_new(files, name, admin_encode_base64(masked));
-        free(masked);
 }
 
 json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
@@ -110,10 +110,9 @@ static void write_node_files(FILE *to, const struct session_node *n)
                 write_tar_member(to, n->name, "missing.txt", n->error);
         json_object_foreach(json_object_get(n->response, "files"), name, value)
         {
-                char *text = admin_decode_base64(value);
+                auto_free char *text = admin_decode_base64(value);
                 if (text_is_valid_name(name))
                         write_tar_member(to, n->name, name, text);
-                free(text);
         }
 }
 

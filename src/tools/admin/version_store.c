@@ -23,10 +23,9 @@ static const char *const state_names[] = {"applied", "unconfirmed", "reverted", 
 
 enum version_state version_get_state(const json_t *version)
 {
-        for (size_t i = 0; i < ARRAY_SIZE(state_names); i++)
-                if (strcmp(json_get_string(version, "state"), state_names[i]) == 0)
-                        return (enum version_state)i;
-        return VERSION_APPLIED;
+        int state = json_get_enum(version, "state", state_names, ARRAY_SIZE(state_names));
+
+        return state < 0 ? VERSION_APPLIED : (enum version_state)state;
 }
 
 void version_set_state(json_t *version, enum version_state state)
@@ -83,8 +82,10 @@ bool version_is_valid(const json_t *version)
 
 /* --- files --- */
 
-const char *version_store_path(const struct daemon_options *o, const char *name,
-                               char path[static 2 * PATH_SIZE])
+/* Writes to `path` the location of the file `name` in STATE_DIR/config, where configuration versions are
+ * stored. Returns `path`. */
+static const char *version_store_path(const struct daemon_options *o, const char *name,
+                                      char path[static 2 * PATH_SIZE])
 {
         text_format(path, 2 * PATH_SIZE, "%s/%s/%s", o->state_dir, PATH_CONFIG_VERSIONS, name);
         return path;
@@ -178,10 +179,9 @@ json_t *version_store_history(const struct daemon_options *o)
         json_t *history = json_array();
 
         for (size_t i = 0; i < found.gl_pathc; i++) {
-                json_t *version = version_store_read(o, found.gl_pathv[i]);
+                json_auto_t *version = version_store_read(o, found.gl_pathv[i]);
                 if (version_is_valid(version))
                         json_array_append_new(history, version_summary(version));
-                json_decref(version);
         }
         globfree(&found);
         return history;
@@ -193,13 +193,12 @@ json_t *version_store_find_snapshot(const struct daemon_options *o, json_int_t n
         json_t *snapshot = NULL;
 
         for (size_t i = found.gl_pathc; i > 0 && !snapshot; i--) {
-                json_t *version = version_store_read(o, found.gl_pathv[i - 1]);
+                json_auto_t *version = version_store_read(o, found.gl_pathv[i - 1]);
                 json_int_t own = version_is_valid(version) ? json_get_integer(version, "number") : -1;
                 if (own == number)
                         snapshot = json_incref(json_object_get(version, "next"));
                 else if (own == number + 1 && json_get_bool(version, "found"))
                         snapshot = json_incref(json_object_get(version, "previous"));
-                json_decref(version);
         }
         globfree(&found);
         return snapshot;

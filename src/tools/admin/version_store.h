@@ -42,10 +42,6 @@ bool version_is_valid(const json_t *version);
 /* Takes the lock that protects the stored configuration versions and the node's configuration files, waiting
  * up to 30 seconds. Returns a descriptor that releases the lock when it is closed, or -1. */
 int version_store_lock(const struct daemon_options *o, char why[static ADMIN_ERROR_SIZE]);
-/* Writes to `path` the location of the file `name` in STATE_DIR/config, where configuration versions are
- * stored. Returns `path`. */
-const char *version_store_path(const struct daemon_options *o, const char *name,
-                               char path[static 2 * PATH_SIZE]);
 /* Reads a JSON file from STATE_DIR/config, where configuration versions are stored. Returns NULL if the file
  * is missing or damaged. */
 json_t *version_store_read(const struct daemon_options *o, const char *name);

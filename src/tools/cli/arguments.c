@@ -1,6 +1,7 @@
 /* The table of all options of `haven`, the parser for a command's arguments, and the usage messages. */
 #include "tools/cli/cli.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include <stdarg.h>
 #include <string.h>
@@ -293,7 +294,7 @@ void cli_print_option_completions(const struct command *c, const char *start, FI
         for (int i = 0; i < NUM_CLI_OPTIONS; i++) {
                 char text[32];
                 snprintf(text, sizeof(text), "--%s", options[i].name);
-                if (is_option_allowed(c, i) && strncmp(text, start, strlen(start)) == 0)
+                if (is_option_allowed(c, i) && text_starts_with(text, start))
                         fprintf(to, "%s\n", text);
         }
 }

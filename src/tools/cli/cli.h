@@ -118,6 +118,8 @@ enum cli_status command_usage_error(const struct command *command, const char *f
         __attribute__((format(printf, 2, 3)));
 /* Prints "haven: REASON" on stderr. Returns CLI_FAILED. */
 enum cli_status cli_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Prints `json` and a newline on stdout. `flags` are those of json_dumpf(). */
+void cli_print_json(const json_t *json, size_t flags);
 /* Flushes stdout. Returns CLI_OK if all output was written. Otherwise prints the reason and returns a
  * failure status. Commands that print continuously must call this function to notice that the reader of their
  * output has exited, because SIGPIPE may be ignored, as it is under systemd. */
@@ -150,8 +152,6 @@ enum cli_status command_status(const struct command *command, const struct argum
 /* Implements `haven health`. The exit status is a value of enum view_health, which follows the Nagios
  * convention. */
 enum cli_status command_health(const struct command *command, const struct arguments *a);
-/* Runs a health check once. `check` is its configuration section, written as KIND { ... }. */
-enum cli_status command_try_check(const char *check, bool as_json);
 enum cli_status command_checks(const struct command *command, const struct arguments *a);
 enum cli_status command_agents(const struct command *command, const struct arguments *a);
 enum cli_status command_ack(const struct command *command, const struct arguments *a);

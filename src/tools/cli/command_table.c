@@ -2,6 +2,7 @@
  * name. */
 #include "tools/cli/cli.h"
 
+#include "base/text.h"
 #include "config/schema/schema.h"
 
 #include <stddef.h>
@@ -494,10 +495,10 @@ static const struct {
 
 const char *command_find_similar(const char *name)
 {
-        const char *known[sizeof(cli_commands) / sizeof(cli_commands[0])];
+        const char *known[ARRAY_SIZE(cli_commands)];
         size_t n = 0;
 
-        for (size_t i = 0; i < sizeof(command_synonyms) / sizeof(command_synonyms[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(command_synonyms); i++)
                 if (strcmp(name, command_synonyms[i].theirs) == 0)
                         return command_synonyms[i].ours;
         for (const struct command *c = cli_commands; c->name; c++)

@@ -5,14 +5,14 @@
 
 #include "api/view_json.h"
 #include "base/json.h"
+#include "base/parse.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 static void print_completion_if_matching(const char *candidate, const char *start, FILE *to)
 {
-        if (strncmp(candidate, start, strlen(start)) == 0)
+        if (text_starts_with(candidate, start))
                 fprintf(to, "%s\n", candidate);
 }
 
@@ -122,7 +122,7 @@ static void print_argument_completions(const struct command *c, const char *sock
                 print_group_or_node_completions(socket, "nodes", start, to);
         } else if (strcmp(word, "NODE") == 0) {
                 print_group_or_node_completions(socket, "nodes", start, to);
-        } else if (strcmp(word, "WHAT") == 0 || strcmp(word, "WHAT...") == 0) {
+        } else if (TEXT_IS_ONE_OF(word, "WHAT", "WHAT...")) {
                 if (strcmp(c->name, "enable") == 0)
                         print_silenced_service_completions(socket, start, to);
                 else

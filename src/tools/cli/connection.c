@@ -2,9 +2,13 @@
  * connection or request. */
 #include "tools/cli/connection.h"
 
+#include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/instant.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
+#include "config/parser/syntax_tree.h"
 #include "state/daemon_status.h"
 #include "state/paths.h"
 #include "tools/cli/json_result.h"
@@ -103,9 +107,7 @@ enum cli_status cli_connection_open(struct control_connection *c, const char *pa
 
         if (!error)
                 return CLI_OK;
-        if (c->fd != -1)
-                close(c->fd);
-        c->fd = -1;
+        cleanup_close(&c->fd);
         return quiet ? CLI_NO_DAEMON : report_connect_failure(path, error);
 }
 
@@ -175,10 +177,9 @@ static bool is_unknown_request_error(const json_t *answer, const char *why)
         const char *code = json_string_value(json_object_get(answer, "code"));
 
         if (code)
-                return strcmp(code, "unknown-command") == 0 || strcmp(code, "unknown-member") == 0;
+                return TEXT_IS_ONE_OF(code, "unknown-command", "unknown-member");
         /* Older releases send no error code, so look at the text of the message. */
-        return strncmp(why, "unknown command", strlen("unknown command")) == 0 ||
-               strstr(why, " takes no member ");
+        return text_starts_with(why, "unknown command") || strstr(why, " takes no member ");
 }
 
 enum cli_status cli_report_refusal(const json_t *answer)
@@ -233,7 +234,7 @@ enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, 
                         socket);
         if (!answer)
                 return cli_report_connection_error(error, timeout_s);
-        if (json_is_true(json_object_get(answer, "ok"))) {
+        if (json_get_bool(answer, "ok")) {
                 *ret_answer = answer;
                 return CLI_OK;
         }
@@ -242,13 +243,36 @@ enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, 
         return status;
 }
 
+enum cli_status cli_query(const char *socket, const char *name, json_t **ret_answer)
+{
+        return cli_request(socket, json_pack("{s:s}", "command", name), CLI_QUERY_TIMEOUT_S, ret_answer);
+}
+
+enum cli_status cli_command(const char *socket, json_t *request)
+{
+        json_auto_t *answer = NULL;
+
+        return cli_request(socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
+}
+
+struct view *cli_decode_status(const json_t *answer)
+{
+        struct view *v = config_xcalloc(1, sizeof(*v));
+
+        if (view_from_json(json_object_get(answer, "view"), v) == 0)
+                return v;
+        cli_fail("the response from havend contains no status; run 'haven version' to check whether "
+                 "haven and havend are of different versions");
+        free(v);
+        return NULL;
+}
+
 json_t *cli_add_force(const struct arguments *a, json_t *request)
 {
-        json_t *answer = a->given[OPTION_FORCE] ? cli_request_quietly(a->socket, "status") : NULL;
+        json_auto_t *answer = a->given[OPTION_FORCE] ? cli_request_quietly(a->socket, "status") : NULL;
 
         /* A havend without this member of the status refuses nothing, and would reject "force". */
         if (json_get_bool(answer, "takes_force"))
                 json_object_set_new(request, "force", json_true());
-        json_decref(answer);
         return request;
 }

@@ -26,6 +26,13 @@ enum cli_status cli_report_connection_error(int error, int timeout_s);
  * a NULL request is reported as that error. */
 enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer);
 
+/* Calls cli_request() for a query without arguments, such as "status". */
+enum cli_status cli_query(const char *socket, const char *name, json_t **ret_answer);
+/* Calls cli_request() for a command whose response is not needed. */
+enum cli_status cli_command(const char *socket, json_t *request);
+/* Decodes the status in a response. The caller frees the result. On failure, prints the reason and returns NULL. */
+struct view *cli_decode_status(const json_t *answer);
+
 /* Sends a command without arguments, and returns the response as a new reference. Returns NULL, without a
  * message, if there is no response. */
 json_t *cli_request_quietly(const char *socket, const char *command);

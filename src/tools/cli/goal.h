@@ -44,14 +44,6 @@ enum goal_state {
 
 #define GOAL_TEXT_SIZE SERVICE_TEXT_SIZE
 
-/* --- goal.c --- */
-
-/* Checks whether the cluster status `v` shows the awaited state `goal`. Writes to `text` a description of the
- * reached state, or of what is still missing. */
-enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT_SIZE]);
-
-/* --- goal_wait.c --- */
-
 /* Parses --timeout, or applies its default. Returns CLI_OK, or the status of a usage error. */
 enum cli_status goal_parse_timeout(const struct command *command, const struct arguments *a,
                                    span *ret_timeout);

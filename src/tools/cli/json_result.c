@@ -2,6 +2,7 @@
 #include "tools/cli/json_result.h"
 
 #include "api/view_json.h"
+#include "base/cleanup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -143,8 +144,8 @@ enum cli_status cli_result_end(enum cli_status status)
         if (!current_result)
                 return status;
         fflush(stdout);
-        char *text = capture_close(&stdout_capture, STDOUT_FILENO),
-             *messages = capture_close(&stderr_capture, STDERR_FILENO);
+        auto_free char *text = capture_close(&stdout_capture, STDOUT_FILENO),
+                       *messages = capture_close(&stderr_capture, STDERR_FILENO);
         size_t n = strlen(text);
 
         fputs(messages, stderr);
@@ -159,11 +160,8 @@ enum cli_status cli_result_end(enum cli_status status)
                 json_object_del(current_result, "error");
                 json_object_del(current_result, "code");
         }
-        json_dumpf(current_result, stdout, JSON_COMPACT);
-        putchar('\n');
+        cli_print_json(current_result, JSON_COMPACT);
         json_decref(current_result);
         current_result = NULL;
-        free(text);
-        free(messages);
         return status;
 }

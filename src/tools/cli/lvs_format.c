@@ -37,7 +37,7 @@ static void print_unhealthy_checks(const json_t *server, FILE *to)
 
         json_array_foreach(json_object_get(server, "checks"), i, check)
         {
-                if (strcmp(json_get_string(check, "state"), "up") != 0)
+                if (!json_has_string(check, "state", "up"))
                         fprintf(to, "        check %s is %s%s%s\n", json_get_string(check, "name"),
                                 json_get_string(check, "state"),
                                 json_get_string(check, "text")[0] ? ": " : "",
@@ -72,10 +72,10 @@ static void print_server(const json_t *server, bool there, const char *before, F
  * service only partly or not at all, prints the reason. */
 static void print_standby_preload_note(const json_t *service, FILE *to)
 {
-        if (strcmp(json_get_string(service, "standing"), "self") == 0)
+        if (json_has_string(service, "standing", "self"))
                 fprintf(to,
                         "; this standby node is itself a real server, so the other real servers are added only when this node takes over the group");
-        else if (strcmp(json_get_string(service, "standing"), "out") == 0)
+        else if (json_has_string(service, "standing", "out"))
                 fprintf(to,
                         "; this standby node already has the service's IP address, so the virtual service is added to the kernel's table only when this node takes over the group");
 }
@@ -92,8 +92,7 @@ static void print_service(const json_t *service, bool there, FILE *to)
                 json_get_integer(service, "working"), count);
         if (json_get_integer(service, "persistence_s"))
                 fprintf(to, ", persistent %llds", json_get_integer(service, "persistence_s"));
-        if (strcmp(json_get_string(service, "standing"), "out") != 0 && there &&
-            !json_is_true(json_object_get(service, "in_kernel")))
+        if (!json_has_string(service, "standing", "out") && there && !json_get_bool(service, "in_kernel"))
                 fprintf(to, "; missing from the kernel's load-balancing table");
         print_standby_preload_note(service, to);
         putc('\n', to);
@@ -101,20 +100,19 @@ static void print_service(const json_t *service, bool there, FILE *to)
         {
                 print_server(server, there, "", to);
         }
-        if (fallback && strcmp(json_get_string(fallback, "state"), "serving") == 0)
+        if (fallback && json_has_string(fallback, "state", "serving"))
                 print_server(fallback, there, "fallback ", to);
 }
 
 static void print_director(const json_t *director, FILE *to)
 {
-        bool active = strcmp(json_get_string(director, "state"), "active") == 0,
-             ready = json_is_true(json_object_get(director, "ready"));
+        bool active = json_has_string(director, "state", "active"), ready = json_get_bool(director, "ready");
         const json_t *service;
         size_t i;
 
         fprintf(to, "director %s of group %s: %s", json_get_string(director, "name"),
                 json_get_string(director, "group"), json_get_string(director, "state"));
-        if (active && strcmp(json_get_string(director, "backend"), "nft") == 0)
+        if (active && json_has_string(director, "backend", "nft"))
                 fprintf(to, " (nftables)");
         if (ready)
                 fprintf(to, ", ready to take over (its load-balancing table is loaded in the kernel)");
@@ -189,7 +187,7 @@ static const char *format_server_state(const json_t *server, bool active, char w
 
 static bool is_director_active(const json_t *director)
 {
-        return strcmp(json_get_string(director, "state"), "active") == 0;
+        return json_has_string(director, "state", "active");
 }
 
 static void print_service_changes(const char *director, const json_t *old, bool was_active, const json_t *now,

@@ -3,6 +3,7 @@
 #include "tools/cli/cli.h"
 
 #include "api/view_json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/cli/json_result.h"
 
@@ -100,6 +101,12 @@ static enum cli_status dispatch_command(const char *socket, int argc, char **arg
         return cli_result_end(command->run(command, &a));
 }
 
+void cli_print_json(const json_t *json, size_t flags)
+{
+        json_dumpf(json, stdout, flags);
+        putchar('\n');
+}
+
 enum cli_status cli_flush(void)
 {
         errno = 0;
@@ -146,7 +153,7 @@ int main(int argc, char **argv)
         if (!socket || !*socket)
                 socket = CLI_DEFAULT_SOCKET;
         for (; i < argc && argv[i][0] == '-'; i++) {
-                if (strcmp(argv[i], "-h") == 0 || strcmp(argv[i], "--help") == 0) {
+                if (TEXT_IS_ONE_OF(argv[i], "-h", "--help")) {
                         cli_print_usage(stdout);
                         return flush_if_successful(CLI_OK);
                 }
@@ -158,7 +165,7 @@ int main(int argc, char **argv)
                         cli_print_completions(socket, argc - i - 1, argv + i + 1, stdout);
                         return flush_if_successful(CLI_OK);
                 }
-                if ((strcmp(argv[i], "-s") == 0 || strcmp(argv[i], "--socket") == 0) && i + 1 < argc) {
+                if (TEXT_IS_ONE_OF(argv[i], "-s", "--socket") && i + 1 < argc) {
                         socket = argv[++i];
                         continue;
                 }

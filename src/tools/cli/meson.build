@@ -14,17 +14,13 @@ helpers += {'haven-join': {
 }}
 
 haven_sources = files(
-  'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'goal_wait.c', 'json_result.c',
-  'lvs_format.c', 'main.c', 'node_name.c', 'probe_once.c', 'service_watch.c', 'check/obstacles.c',
-  'agents/agents.c', 'agents/check_parameters.c', 'agents/conformance_test.c', 'check/against_running.c', 'check/databases.c', 'check/director.c', 'check/files.c',
-  'check/filesystems.c', 'check/mirror_contents.c', 'check/ping_targets.c', 'check/services.c', 'commands/active.c',
-  'commands/admin.c', 'commands/agents.c', 'commands/check.c', 'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/disk_measure.c', 'commands/drill.c', 'commands/drill_client.c', 'commands/events.c',
-  'commands/fence.c', 'commands/files.c', 'commands/firewall.c', 'commands/health.c', 'commands/import.c', 'commands/init.c',
-  'commands/keygen.c', 'commands/lock.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
-  'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/simple_requests.c', 'commands/status.c',
-  'commands/version.c', 'commands/wait.c', 'commands/watch.c', 'database/drbd_snapshots.c', 'database/request.c', 'join/admission.c', 'join/helper_spawn.c', 'join/invite.c', 'join/join_cluster.c',
-  'mirror/deleted_files.c', 'mirror/receiver_config.c', 'mirror/request.c',
-  'run/cgroup.c', 'run/child.c', 'run/supervise.c', '../../resource/database/mariadb/table_scan.c')
+  'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'json_result.c', 'lvs_format.c',
+  'main.c', 'commands/setup.c', 'probe_once.c', 'service_watch.c', 'check/obstacles.c', 'agents/agents.c', 'check/against_running.c',
+  'check/databases.c', 'check/director.c', 'check/machine.c', 'commands/admin.c', 'commands/agents.c', 'commands/check.c',
+  'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
+  'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
+  'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/simple_requests.c', 'commands/status.c', 'commands/watch.c',
+  'join/invite.c', 'join/join_cluster.c', 'run/child.c', '../../resource/database/mariadb/table_scan.c')
 commands += {'haven': {
   'sources': [haven_sources, revision_h],
   'c_args': release,

@@ -6,6 +6,10 @@
 #include "config/config.h"
 #include "tools/cli/cli.h"
 
+/* Frees a local variable's configuration at the end of its scope, like the attributes of base/cleanup.h. */
+#define auto_config __attribute__((cleanup(cli_cleanup_config)))
+void cli_cleanup_config(struct config **c);
+
 /* Returns the default configuration file: $HAVEN_CONFIG if it is set, and otherwise CLI_DEFAULT_CONFIG. */
 const char *cli_default_config_path(void);
 /* Loads the file that the first argument names, or the default file. The caller frees the result with
@@ -26,41 +30,20 @@ const char *cli_failover_condition_text(const struct config *c, const struct con
 bool cli_check_director_files(const struct config *c);
 /* Prints whether established connections survive a failover, for each director of the group. */
 void cli_describe_directors(const struct config_group *g);
-/* Prints how each file system of the group is protected against being mounted on two nodes at once, and which
- * protection its disk supports. Defined in check/filesystems.c. */
-void cli_describe_filesystems(const struct config_group *g);
 
 /* Checks the cluster key, the secrets and the other files that the configuration names, as far as this user
  * may read them. Prints problems on stderr. `installed` means that `c` is this machine's own configuration,
  * so the key must exist. Returns false if havend would not start, or would not work as configured. Defined in
- * check/files.c. */
+ * check/machine.c. */
 bool cli_check_referenced_files(const struct config *c, bool installed);
 /* Compares the current state of this machine with the configuration, and prints the result on stdout. Returns
  * false if they differ. Defined in check/against_running.c. */
 bool cli_check_against_running(const struct arguments *a, const struct config *c);
 /* Warns on stderr if IP forwarding is off although a director needs it. Defined in check/director.c. */
 void cli_check_ip_forwarding(const struct config *c, int self);
-/* Warns on stderr about ping targets that do not answer. Sends packets only if this machine has an address of
- * the node `self`. Defined in check/ping_targets.c. */
-void cli_check_ping_targets(const struct config *c, int self);
-/* Warns on stderr about systemd units that are missing or masked, or that only start other units. Defined in
- * check/services.c. */
-void cli_check_services(const struct config *c, int self);
 /* Warns on stderr about missing prerequisites of databases, and about systemd units that would start a
  * database server independently of haven. Defined in check/databases.c. */
-void cli_check_databases(const struct config *c);
-
-/* Warns on stderr about content of a mirrored directory that is not replicated like ordinary files. Defined
- * in check/mirror_contents.c. */
-void cli_check_mirror_contents(const struct config_resource *mirror);
-
-/* Prints the configuration file for a server that receives mirrored files without being a node. Defined in
- * mirror/receiver_config.c. */
-enum cli_status cli_print_receiver_config(const struct config *c, const char *receiver);
-/* Lists the LVM snapshots that haven has kept for a drbd resource. Appends the list to the JSON array `all`,
- * or prints text if `all` is NULL. Defined in database/drbd_snapshots.c. */
-enum cli_status cli_show_drbd_snapshots(const struct config_group *g, const struct config_resource *r,
-                                        json_t *all);
+void cli_check_databases(const struct config *c, int self);
 
 /* The maximum I/O latencies for a shared disk that serves as the quorum tiebreaker (arbiter). In one
  * operation, a node writes its own record on the disk and reads the records of all nodes. */
@@ -75,8 +58,6 @@ struct disk_latency_limits {
         span later_operation;
 };
 struct disk_latency_limits cli_disk_latency_limits(const struct config *c);
-/* Implements `haven disk measure`. */
-enum cli_status command_disk_measure(const struct arguments *a, const char *path);
 
 /* Determines this node's name as havend does: from the option -n, or else from the host name. `c` is NULL if
  * there is no configuration yet. On failure, prints the reason and returns false. */

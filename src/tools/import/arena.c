@@ -46,6 +46,11 @@ char *arena_strndup(struct arena *a, const char *text, size_t n)
         return copy;
 }
 
+char *arena_strdup(struct arena *a, const char *text)
+{
+        return arena_strndup(a, text, strlen(text));
+}
+
 char *arena_format_va(struct arena *a, const char *format, va_list args)
 {
         va_list again;
@@ -70,7 +75,7 @@ char *arena_format(struct arena *a, const char *format, ...)
         return text;
 }
 
-void arena_string_append(struct arena_string *g, const char *format, ...)
+void arena_string_append(struct arena_string *string, const char *format, ...)
 {
         va_list args;
 
@@ -78,16 +83,16 @@ void arena_string_append(struct arena_string *g, const char *format, ...)
         int n = vsnprintf(NULL, 0, format, args);
         va_end(args);
         assert(n >= 0);
-        if (g->length + (size_t)n + 1 > g->size) {
-                g->size = 2 * (g->length + (size_t)n) + 64;
-                char *larger = arena_alloc(g->arena, g->size);
-                memcpy(larger, g->text ? g->text : "", g->length);
-                g->text = larger;
+        if (string->length + (size_t)n + 1 > string->size) {
+                string->size = 2 * (string->length + (size_t)n) + 64;
+                char *larger = arena_alloc(string->arena, string->size);
+                memcpy(larger, string->text ? string->text : "", string->length);
+                string->text = larger;
         }
         va_start(args, format);
-        vsnprintf(g->text + g->length, g->size - g->length, format, args);
+        vsnprintf(string->text + string->length, string->size - string->length, format, args);
         va_end(args);
-        g->length += (size_t)n;
+        string->length += (size_t)n;
 }
 
 void arena_free(struct arena *a)

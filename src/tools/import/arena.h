@@ -17,6 +17,7 @@ struct arena {
 void *arena_alloc(struct arena *a, size_t size);
 /* Returns a NUL-terminated copy of the first `n` bytes of `text`. */
 char *arena_strndup(struct arena *a, const char *text, size_t n);
+char *arena_strdup(struct arena *a, const char *text);
 char *arena_format(struct arena *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 char *arena_format_va(struct arena *a, const char *format, va_list args)
         __attribute__((format(printf, 2, 0)));
@@ -29,7 +30,7 @@ struct arena_string {
         size_t length, size;
 };
 
-void arena_string_append(struct arena_string *g, const char *format, ...)
+void arena_string_append(struct arena_string *string, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 
 /* A hash table that maps names to pointers. */

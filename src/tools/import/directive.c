@@ -2,6 +2,7 @@
  * directive.h. */
 #include "tools/import/directive.h"
 
+#include "base/parse.h"
 #include "config/output/secret.h"
 
 #include <ctype.h>
@@ -38,6 +39,15 @@ struct directive *directive_lookup(struct directive *in, const char *keyword)
         return in ? find_and_mark_used(in->first, keyword) : NULL;
 }
 
+const struct directive *directive_peek(const struct directive *in, const char *keyword)
+{
+        const struct directive *d = in ? in->first : NULL;
+
+        while (d && strcmp(directive_word(d, 0), keyword) != 0)
+                d = d->next;
+        return d;
+}
+
 struct directive *directive_lookup_next(struct directive *d, const char *keyword)
 {
         return find_and_mark_used(d->next, keyword);
@@ -65,7 +75,7 @@ bool directive_is_enabled(struct directive *in, const char *keyword)
         const struct directive *d = directive_lookup(in, keyword);
         const char *message = d ? directive_word(d, 1) : "no";
 
-        return strcmp(message, "no") != 0 && strcmp(message, "off") != 0 && strcmp(message, "false") != 0;
+        return !TEXT_IS_ONE_OF(message, "no", "off", "false");
 }
 
 /* Returns true if a comment line might contain a password. A commented-out setting can still hold a valid

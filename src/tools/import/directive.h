@@ -21,6 +21,8 @@ struct directive *directive_new(struct import *im, struct directive *in, struct 
 /* Returns the first directive with this keyword in the block `in`, and marks it as used, so that it is not
  * reported as "not imported". Returns NULL if there is none or `in` is NULL. */
 struct directive *directive_lookup(struct directive *in, const char *keyword);
+/* Like directive_lookup(), but does not mark the directive. */
+const struct directive *directive_peek(const struct directive *in, const char *keyword);
 /* Like directive_lookup(), but searches the directives that follow `d` in its block. */
 struct directive *directive_lookup_next(struct directive *d, const char *keyword);
 /* Returns the words after the keyword, separated by spaces, or "" if there are none. */

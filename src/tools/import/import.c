@@ -111,7 +111,7 @@ static void add_value(struct import *im, struct import_item *i, const char *text
 {
         struct item_value *v = arena_alloc(&im->arena, sizeof(*v));
 
-        v->text = text_sanitize(arena_strndup(&im->arena, text, strlen(text)));
+        v->text = text_sanitize(arena_strdup(&im->arena, text));
         if (strcmp(v->text, text) != 0)
                 import_add_remark(
                         im, REMARK_NEEDS_EDIT, (struct input_location){"", 0}, i,

@@ -1,7 +1,7 @@
 /* The common part of `haven import`, which converts the configuration files of other products to a
  * haven.conf. It runs in the command-line tool.
  *
- * An importer (keepalived/keepalived.h and others) parses the original files and builds a draft of the new
+ * An importer such as import_keepalived() parses the original files and builds a draft of the new
  * file as a tree of items. It adds a remark for everything that is translated differently or not at all.
  * import_finish() writes the file, validates it with haven's configuration parser, and prints the remarks
  * with their locations. An import makes no network requests, and runs none of the programs that the files
@@ -173,3 +173,21 @@ enum import_result {
 /* Writes the generated haven.conf to `to`, and the importer's messages for the operator to `report`. Those
  * messages refer to the generated file as `name`. */
 enum import_result import_finish(struct import *im, const char *name, FILE *to, FILE *report);
+
+/* Imports the keepalived.conf files of all nodes. `word` has one argument NAME=FILE for each node, or a
+ * single FILE for this machine. */
+void import_keepalived(struct import *im, int count, char *const *word);
+
+/* Imports Heartbeat's ha.cf and haresources. The optional argument in `word` is the directory that contains
+ * the files; the default is /etc/ha.d. */
+void import_heartbeat(struct import *im, int count, char *const *word);
+
+/* Imports mon.cf as watch and alert sections. `word` names the file. A file that ends in .m4 or defines
+ * macros is first processed with m4. */
+void import_mon(struct import *im, int count, char *const *word);
+
+/* Imports ldirectord.cf files as director sections. `word` lists the files. */
+void import_ldirectord(struct import *im, int count, char *const *word);
+
+/* Imports cib.xml or the output of `crm configure show`. `word` names the file. */
+void import_pacemaker(struct import *im, int count, char *const *word);

@@ -1,9 +1,8 @@
 /* The ldirectord importer. It parses ldirectord.cf files with the same parser that haven's load balancer uses
  * (director/ldirectord), and generates one `director` section for each file. */
-#include "tools/import/ldirectord.h"
+#include "tools/import/import.h"
 
 #include "base/perl_regex.h"
-#include "base/text.h"
 #include "config/schema/schema.h"
 #include "resource/director/ldirectord/convert_checks.h"
 
@@ -189,7 +188,7 @@ static void convert_real_server(struct ldirectord_importer *l, struct import_ite
 static void convert_scheduler_flags(struct ldirectord_importer *l, struct import_item *v)
 {
         const char *text = l->service->schedflags;
-        char *copy = text ? arena_strndup(&l->im->arena, text, strlen(text)) : NULL, *save = NULL;
+        char *copy = text ? arena_strdup(&l->im->arena, text) : NULL, *save = NULL;
 
         for (char *w = copy ? strtok_r(copy, ",", &save) : NULL; w; w = strtok_r(NULL, ",", &save)) {
                 bool fallback = strstr(w, "fallback") || strcmp(w, "flag-1") == 0,
@@ -233,7 +232,7 @@ static void convert_virtual_service(struct ldirectord_importer *l)
         l->validation_cache = (struct ldirectord_validation_cache){0};
         l->pools = (struct arena_map){.arena = &im->arena};
         const char *comment = f->comment ? f->comment : f->servicename;
-        v->comment = comment ? arena_strndup(&im->arena, comment, strlen(comment)) : NULL;
+        v->comment = comment ? arena_strdup(&im->arena, comment) : NULL;
         if (!f->mark && f->protocol == IPPROTO_UDP)
                 import_set_value(im, v, "protocol", "udp");
         if (f->mark && f->family == AF_INET6)

@@ -6,6 +6,7 @@
 #include "base/child/environment.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/text.h"
 #include "state/paths.h"
 
 #include <errno.h>
@@ -22,7 +23,7 @@
 #define CONFIG_DEBOUNCE_MS 500
 
 static const int handled_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
-#define SIGNAL_COUNT (sizeof(handled_signals) / sizeof(handled_signals[0]))
+#define SIGNAL_COUNT (ARRAY_SIZE(handled_signals))
 
 struct daemon_context {
         struct ldirectord_instance *instance;
@@ -137,13 +138,13 @@ static void on_ipvs_table_change(void *user, const struct lb_change *c)
         struct daemon_context *context = user;
         char text[LDIRECTORD_CHANGE_TEXT_SIZE];
         const struct director_plan *p = director_get_plan(context->director);
-        const struct ldirectord_service *v =
+        const struct ldirectord_service *service =
                 find_parsed_service(context, plan_find_service(p, &c->service->key));
 
         ldirectord_log("%s", ldirectord_format_table_change(c, p, tags[context->state], text));
-        if (c->server && v)
-                ldirectord_mail_server_change(&context->loop, &context->instance->file, v, context->state, c,
-                                              ldirectord_is_fallback_change(c, p), text);
+        if (c->server && service)
+                ldirectord_mail_server_change(&context->loop, &context->instance->file, service,
+                                              context->state, c, ldirectord_is_fallback_change(c, p), text);
 }
 
 /* Writes a check result to the `monitorfile` of each service that uses the check. */
@@ -153,13 +154,13 @@ static void on_check_result(void *user, size_t check, const struct check_result 
         const struct director_plan *p = director_get_plan(context->director);
 
         for (size_t i = 0; i < p->service_count; i++) {
-                const struct ldirectord_service *v = find_parsed_service(context, &p->service[i]);
-                if (!v || !v->monitorfile)
+                const struct ldirectord_service *service = find_parsed_service(context, &p->service[i]);
+                if (!service || !service->monitorfile)
                         continue;
                 for (size_t j = 0; j < p->service[i].server_count; j++) {
                         const struct plan_server *s = &p->service[i].server[j];
                         if (s->check_count && s->check[0] == check)
-                                ldirectord_write_monitor_file(v, s, result);
+                                ldirectord_write_monitor_file(service, s, result);
                 }
         }
 }
@@ -278,12 +279,13 @@ static void mail_initially_down_servers(const struct daemon_context *context)
         if (director_has_pending_changes(context->director))
                 return;
         for (size_t i = 0; i < p->service_count; i++) {
-                const struct ldirectord_service *v = find_parsed_service(context, &p->service[i]);
-                for (size_t j = 0; v && v->common.emailalert && j < p->service[i].server_count; j++)
+                const struct ldirectord_service *service = find_parsed_service(context, &p->service[i]);
+                for (size_t j = 0; service && service->common.emailalert && j < p->service[i].server_count;
+                     j++)
                         if (is_server_confirmed_down(context, &p->service[i], i, j))
                                 ldirectord_mail_initially_down(context->poll_timer.loop,
-                                                               &context->instance->file, v, context->state,
-                                                               &p->service[i].server[j].real);
+                                                               &context->instance->file, service,
+                                                               context->state, &p->service[i].server[j].real);
         }
 }
 

@@ -88,9 +88,9 @@ enum havend_config_usage ldirectord_query_havend_config_use(const char *config, 
         {
                 if (found != HAVEND_USAGE_NONE || !uses_config_file(director, config))
                         continue;
-                found = strcmp(json_get_string(director, "state"), "active") == 0 ? HAVEND_USAGE_ACTIVE
-                        : json_is_true(json_object_get(director, "ready"))        ? HAVEND_USAGE_STANDBY
-                                                                                  : HAVEND_USAGE_STOPPED;
+                found = json_has_string(director, "state", "active") ? HAVEND_USAGE_ACTIVE
+                        : json_get_bool(director, "ready")           ? HAVEND_USAGE_STANDBY
+                                                                     : HAVEND_USAGE_STOPPED;
                 snprintf(who, 128, "director %s of group %s", json_get_string(director, "name"),
                          json_get_string(director, "group"));
         }

@@ -67,23 +67,23 @@ const char *ldirectord_format_service(const struct lb_service_key *k,
                                       char text[static SERVICE_KEY_TEXT_SIZE]);
 
 /* Appends a line with the result of the server's check to the service's `monitorfile`. */
-void ldirectord_write_monitor_file(const struct ldirectord_service *v, const struct plan_server *planned,
-                                   const struct check_result *result);
+void ldirectord_write_monitor_file(const struct ldirectord_service *service,
+                                   const struct plan_server *planned, const struct check_result *result);
 
 /* --- mail_alerts.c --- */
 
 enum ldirectord_state { LDIRECTORD_STARTING, LDIRECTORD_RUNNING, LDIRECTORD_STOPPING, LDIRECTORD_RELOADING };
 
-/* Sends a mail to the recipients of service `v` when the IPVS table change `c` adds, removes or updates one
+/* Sends a mail to the recipients of service `service` when the IPVS table change `c` adds, removes or updates one
  * of its servers. A mere change of weight causes no mail. A server that goes down is also recorded for the
  * reminders of ldirectord_mail_reminders(), until it recovers or is removed from the file. */
 void ldirectord_mail_server_change(uv_loop_t *loop, const struct ldirectord_file *f,
-                                   const struct ldirectord_service *v, enum ldirectord_state state,
+                                   const struct ldirectord_service *service, enum ldirectord_state state,
                                    const struct lb_change *c, bool fallback, const char *subject);
 /* Sends one mail about a real server that has been down from the start. Such a server is never removed from
  * the IPVS table, so ldirectord_mail_server_change() does not report it. */
 void ldirectord_mail_initially_down(uv_loop_t *loop, const struct ldirectord_file *f,
-                                    const struct ldirectord_service *v, enum ldirectord_state state,
+                                    const struct ldirectord_service *service, enum ldirectord_state state,
                                     const struct real_server *server);
 /* Sends reminder mails about real servers that are still down, at the interval `emailalertfreq`. Must be
  * called periodically. */

@@ -16,7 +16,6 @@
 #include <getopt.h>
 #include <netdb.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -104,13 +103,15 @@ struct diagnostic_context {
         bool to_stderr;
 };
 
-static void print_diagnostic(const struct diagnostic_context *r, const char *what, int line, const char *text)
+static void print_diagnostic(const struct diagnostic_context *context, const char *what, int line,
+                             const char *text)
 {
         char where[LDIRECTORD_PATH_SIZE + 64] = "";
 
         if (line > 0)
-                snprintf(where, sizeof(where), " reading file %s at line %d", r->instance->config, line);
-        if (r->to_stderr)
+                snprintf(where, sizeof(where), " reading file %s at line %d", context->instance->config,
+                         line);
+        if (context->to_stderr)
                 fprintf(stderr, "%s [%d]%s: %s\n", what, (int)getpid(), where, text);
         else
                 ldirectord_log("%s [%d]%s: %s", what, (int)getpid(), where, text);

@@ -3,7 +3,6 @@
 #include "tools/web/event_stream.h"
 
 #include "base/instant.h"
-#include "base/text.h"
 #include "tools/web/ipc.h"
 
 #include <stdlib.h>

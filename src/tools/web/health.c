@@ -86,7 +86,7 @@ static const char *local_node_name(const json_t *view)
 
 static bool has_quorum(const json_t *view)
 {
-        return json_is_true(json_object_get(json_object_get(view, "quorum"), "held"));
+        return json_get_bool(json_object_get(view, "quorum"), "held");
 }
 
 static struct health_response check_lag_limit(const json_t *copy, const struct lag_limit *limit)
@@ -97,9 +97,8 @@ static struct health_response check_lag_limit(const json_t *copy, const struct l
                 return unavailable_response("the replication lag is unknown");
         if (lag_us > limit->time.us || (limit->amount >= 0 && amount > limit->amount))
                 return unavailable_response("the replication lag exceeds the limit");
-        return (struct health_response){MHD_HTTP_OK, json_is_true(json_object_get(copy, "counts"))
-                                                             ? "synchronous replica"
-                                                             : "asynchronous replica"};
+        return (struct health_response){MHD_HTTP_OK, json_get_bool(copy, "counts") ? "synchronous replica"
+                                                                                   : "asynchronous replica"};
 }
 
 /* Returns true if `copy` is an asynchronous replica and the request allows such a replica to be used. A
@@ -108,7 +107,7 @@ static struct health_response check_lag_limit(const json_t *copy, const struct l
  * replica receives changes on time and only applies them late. */
 static bool is_acceptable_async_replica(const json_t *copy, const char *lag, const struct lag_limit *limit)
 {
-        return json_is_true(json_object_get(copy, "asynchronous")) && lag &&
+        return json_get_bool(copy, "asynchronous") && lag &&
                (limit->amount < 0 || get_integer_field(copy, "delay_us") <= 0);
 }
 
@@ -131,8 +130,8 @@ struct health_response web_replica_health(const json_t *view, const char *group,
                         "not in bytes; use a number without a unit, or a duration"};
         if (!has_quorum(view))
                 return unavailable_response("this node has no quorum");
-        if (!json_has_string(copy, "role", "follows") || !(json_is_true(json_object_get(copy, "counts")) ||
-                                                           is_acceptable_async_replica(copy, lag, &limit)))
+        if (!json_has_string(copy, "role", "follows") ||
+            !(json_get_bool(copy, "counts") || is_acceptable_async_replica(copy, lag, &limit)))
                 return unavailable_response("not a synchronous replica");
         /* Earlier releases of havend do not report the replication lag. Their status also lacks the member
          * "health", which identifies them here. Report their synchronous replica as usable, unless the client

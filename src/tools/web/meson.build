@@ -10,8 +10,8 @@ if microhttpd.found() and gnutls.found() and crypt.found()
                                'page/problems.js', 'page/timeline.js', 'page/words.js'],
                        command: [cc.cmd_array(), '-c', '@INPUT0@', '-I' + meson.current_source_dir() / 'page', '-o', '@OUTPUT@'])
   helpers += {'haven-web': {
-    'sources': [page, files('control.c', 'event_stream.c', 'health.c', 'ipc.c', 'lifecycle.c', 'main.c', 'metrics.c',
-                            'query_cache.c', 'reply.c', 'routes.c', 'server.c', 'auth/accounts.c',
+    'sources': [page, files('event_stream.c', 'health.c', 'ipc.c', 'lifecycle.c', 'main.c', 'metrics.c',
+                            'query_cache.c', 'routes.c', 'server.c', 'auth/accounts.c',
                             'auth/client.c', 'auth/secrets.c', 'auth/session.c')],
     'link_with': sandbox_lib,
     'dependencies': [base, jansson, libhaven_dep, microhttpd, gnutls, sodium, crypt],

@@ -5,6 +5,8 @@
 #include "tools/web/metrics.h"
 
 #include "base/json.h"
+#include "base/parse.h"
+#include "base/text.h"
 
 #include <assert.h>
 #include <stdbool.h>
@@ -77,15 +79,14 @@ static void print_cluster_metrics(const json_t *view, FILE *to)
         print_label(to, ",", "cluster", json_get_string(view, "cluster"));
         print_label(to, ",", "node", json_get_string(view, "self"));
         fputs("} 1\n", to);
-        print_gauge(to, "quorum", json_is_true(json_object_get(quorum, "held")));
+        print_gauge(to, "quorum", json_get_bool(quorum, "held"));
         print_gauge(to, "votes", (double)json_get_integer(quorum, "votes"));
         print_gauge(to, "votes_needed", (double)json_get_integer(quorum, "needed"));
         print_gauge(to, "heartbeat_seconds",
                     (double)json_get_integer(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
         print_gauge(to, "dead_seconds",
                     (double)json_get_integer(json_object_get(view, "speed"), "dead_us") / 1e6);
-        print_gauge(to, "maintenance",
-                    json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
+        print_gauge(to, "maintenance", json_get_bool(json_object_get(view, "maintenance"), "on"));
         print_gauge(to, "alerts_waiting",
                     (double)json_get_integer(json_object_get(view, "alerts"), "waiting"));
 }
@@ -95,7 +96,7 @@ static void print_problem(const json_t *problem, FILE *to)
         static const char *const labels[] = {"code", "severity", "object", "group", "node"};
 
         fputs("haven_problem", to);
-        for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
                 print_label(to, i == 0 ? "{" : ",", labels[i], json_get_string(problem, labels[i]));
         fputs("} 1\n", to);
 }
@@ -162,7 +163,7 @@ static void for_each_nested(const json_t *outer, const char *key,
 static void print_link_up(const json_t *node, const json_t *link, FILE *to)
 {
         print_sample(to, "link_up", "peer", json_get_string(node, "name"), "link",
-                     json_get_string(link, "name"), strcmp(json_get_string(link, "state"), "up") == 0);
+                     json_get_string(link, "name"), json_has_string(link, "state", "up"));
 }
 
 static void print_heartbeat_age(const json_t *node, const json_t *link, FILE *to)
@@ -192,18 +193,17 @@ static bool is_group_active(const json_t *view, const json_t *group)
         json_array_foreach(json_object_get(group, "everywhere"), i, place)
         {
                 if (strcmp(json_get_string(place, "node"), self) == 0)
-                        return strcmp(json_get_string(place, "state"), "started") == 0;
+                        return json_has_string(place, "state", "started");
         }
         return strcmp(json_get_string(group, "node"), self) == 0 &&
-               strcmp(json_get_string(group, "state"), "started") == 0;
+               json_has_string(group, "state", "started");
 }
 
 static void print_check_up(const json_t *group, const json_t *check, FILE *to)
 {
-        if (strcmp(json_get_string(check, "state"), "unknown") != 0)
+        if (!json_has_string(check, "state", "unknown"))
                 print_sample(to, "check_up", "group", json_get_string(group, "name"), "check",
-                             json_get_string(check, "name"),
-                             strcmp(json_get_string(check, "state"), "up") == 0);
+                             json_get_string(check, "name"), json_has_string(check, "state", "up"));
 }
 
 static void print_group_metrics(const json_t *view, FILE *to)
@@ -291,7 +291,7 @@ static void print_group_failures(const json_t *view, FILE *to)
 static void print_replica_in_sync(const json_t *group, const json_t *copy, FILE *to)
 {
         print_sample(to, "copy_counts", "group", json_get_string(group, "name"), "node",
-                     json_get_string(copy, "node"), json_is_true(json_object_get(copy, "counts")));
+                     json_get_string(copy, "node"), json_get_bool(copy, "counts"));
 }
 
 static void print_replica_lag(const json_t *group, const json_t *copy, FILE *to)
@@ -342,7 +342,7 @@ static void print_watch_and_packet_counts(const json_t *view, FILE *to)
 
 static double service_up_value(const json_t *service)
 {
-        return strcmp(json_get_string(service, "state"), "up") == 0;
+        return json_has_string(service, "state", "up");
 }
 
 static double service_usable_servers(const json_t *service)
@@ -380,7 +380,7 @@ static void print_virtual_service_metrics(const json_t *directors, FILE *to)
         const json_t *director, *service;
         size_t i, k;
 
-        for (size_t r = 0; json_array_size(directors) && r < sizeof(rows) / sizeof(rows[0]); r++) {
+        for (size_t r = 0; json_array_size(directors) && r < ARRAY_SIZE(rows); r++) {
                 print_metric_header(to, rows[r].name);
                 json_array_foreach(directors, i, director)
                 {
@@ -394,11 +394,6 @@ static void print_virtual_service_metrics(const json_t *directors, FILE *to)
         }
 }
 
-static bool has_state(const json_t *object, const char *state)
-{
-        return strcmp(json_get_string(object, "state"), state) == 0;
-}
-
 /* Returns 1 if the real server is healthy, and 0 if it is down. This function and the other server_*()
  * functions below return a negative value if the value is unknown; the series is then omitted. */
 static double server_up_value(const json_t *server)
@@ -406,16 +401,16 @@ static double server_up_value(const json_t *server)
         const json_t *checks = json_object_get(server, "checks");
         double up = json_array_size(checks) > 0 ? 1 : -1;
 
-        if (has_state(server, "unknown") || has_state(server, "off"))
+        if (json_has_string(server, "state", "unknown") || json_has_string(server, "state", "off"))
                 return -1;
-        if (!has_state(server, "drained"))
-                return !has_state(server, "down");
+        if (!json_has_string(server, "state", "drained"))
+                return !json_has_string(server, "state", "down");
         /* A drained server has the state "drained" whether or not it is healthy, so derive its health from
          * its checks. */
         for (size_t i = 0; i < json_array_size(checks); i++) {
-                if (has_state(json_array_get(checks, i), "down"))
+                if (json_has_string(json_array_get(checks, i), "state", "down"))
                         return 0;
-                if (!has_state(json_array_get(checks, i), "up"))
+                if (!json_has_string(json_array_get(checks, i), "state", "up"))
                         up = -1;
         }
         return up;
@@ -423,7 +418,7 @@ static double server_up_value(const json_t *server)
 
 static double server_drained_value(const json_t *server)
 {
-        return has_state(server, "drained");
+        return json_has_string(server, "state", "drained");
 }
 
 static double json_number_or_minus_one(const json_t *object, const char *key)
@@ -481,7 +476,7 @@ static void print_real_server_metrics(const json_t *directors, FILE *to)
                 {"real_server_active_connections", server_active_connections},
                 {"real_server_connections_total", server_total_connections}};
 
-        for (size_t m = 0; json_array_size(directors) && m < sizeof(metrics) / sizeof(metrics[0]); m++) {
+        for (size_t m = 0; json_array_size(directors) && m < ARRAY_SIZE(metrics); m++) {
                 print_metric_header(to, metrics[m].name);
                 for (size_t i = 0; i < json_array_size(directors); i++)
                         print_server_metric(&metrics[m], json_array_get(directors, i), to);
@@ -497,7 +492,7 @@ static void print_arbiter_metrics(const json_t *view, FILE *to)
         bool fails = json_get_string(quorum, "arbiter_code")[0],
              answered = json_get_integer(quorum, "age_us") >= 0;
 
-        if (strcmp(type, "witness") != 0 && strcmp(type, "disk") != 0 && strcmp(type, "etcd") != 0)
+        if (!TEXT_IS_ONE_OF(type, "witness", "disk", "etcd"))
                 return;
         print_metric_header(to, "arbiter_up");
         if (fails || answered)
@@ -521,7 +516,7 @@ static void print_lock_metrics(const json_t *view, FILE *to)
 {
         /* Export the cluster-wide locks only with a quorum, because this node's list of locks may otherwise
          * be outdated. */
-        bool current = json_is_true(json_object_get(json_object_get(view, "quorum"), "held"));
+        bool current = json_get_bool(json_object_get(view, "quorum"), "held");
         const json_t *locks = current ? json_object_get(view, "locks") : NULL, *lock;
         size_t i;
 
@@ -557,15 +552,16 @@ static void print_health_check_metrics(const json_t *checks, FILE *to)
         print_metric_header(to, "node_check_up");
         json_array_foreach(json_object_get(checks, "own"), i, one)
         {
-                if (!has_state(one, "unknown"))
+                if (!json_has_string(one, "state", "unknown"))
                         print_sample(to, "node_check_up", "check", json_get_string(one, "name"), NULL, NULL,
-                                     has_state(one, "up"));
+                                     json_has_string(one, "state", "up"));
         }
         print_metric_header(to, "watched_up");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
-                if (!has_state(one, "unknown"))
-                        print_monitored_service_sample("watched_up", one, has_state(one, "up"), to);
+                if (!json_has_string(one, "state", "unknown"))
+                        print_monitored_service_sample("watched_up", one, json_has_string(one, "state", "up"),
+                                                       to);
         }
         print_metric_header(to, "watched_suppressed");
         json_array_foreach(json_object_get(checks, "watched"), i, one)

@@ -145,28 +145,28 @@ static void send_query(struct cached_query *q, const char *request, span timeout
                 complete_query(q, NULL);
 }
 
-bool query_cache_fetch(struct query_cache *cache, struct web_request *v, const char *request, span fresh,
+bool query_cache_fetch(struct query_cache *cache, struct web_request *http, const char *request, span fresh,
                        span timeout, const json_t **ret_answer)
 {
-        struct cached_query *q = v->query;
+        struct cached_query *q = http->query;
 
         *ret_answer = NULL;
         if (q && strcmp(q->request, request) != 0) {
-                query_cache_detach_request(cache, v);
+                query_cache_detach_request(cache, http);
                 q = NULL;
         }
         if (!q) {
                 q = strlen(request) < REQUEST_SIZE ? find_query_slot(cache, request) : NULL;
                 if (!q)
                         return true;
-                v->query = q;
+                http->query = q;
                 q->ref_count++;
                 bool known = strcmp(q->request, request) == 0 && q->completed_at.us != 0 &&
                              !instant_reached(instant_now(), instant_add(q->completed_at, fresh));
                 if (!is_query_pending(q) && !known)
                         send_query(q, request, timeout);
         }
-        return get_response_or_suspend(q, v, ret_answer);
+        return get_response_or_suspend(q, http, ret_answer);
 }
 
 bool query_cache_fetch_from_fd(struct query_cache *cache, struct web_request *request, int fd, span timeout,

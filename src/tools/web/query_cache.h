@@ -39,7 +39,7 @@ struct query_cache *query_cache_new(const char *run_dir, int fds);
  * caller must call the function again when it is resumed. Otherwise returns true and sets *ret_answer to a
  * reference that is borrowed until the HTTP request ends. The answer is NULL if havend does not respond, or
  * if all slots of the cache are in use. */
-bool query_cache_fetch(struct query_cache *cache, struct web_request *v, const char *request, span fresh,
+bool query_cache_fetch(struct query_cache *cache, struct web_request *http, const char *request, span fresh,
                        span timeout, const json_t **ret_answer);
 /* Like query_cache_fetch(), but reads the answer as one line from `fd`, which belongs to a helper process.
  * The first call for an HTTP request takes ownership of `fd`; later calls ignore it. */

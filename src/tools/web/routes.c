@@ -1,17 +1,234 @@
 /* Routes the HTTP requests of haven-web by their path, and checks that the client may read the cluster's
- * state. POST requests go to control.c. */
+ * state. Also answers logins and commands. */
 #include "tools/web/routes.h"
 
+#include "base/cleanup.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/web/auth/session.h"
-#include "tools/web/control.h"
 #include "tools/web/health.h"
 #include "tools/web/metrics.h"
-#include "tools/web/reply.h"
 
 #include <errno.h>
+#include <jansson.h>
+#include <microhttpd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* --- Responses --- */
+
+/* Functions that queue the HTTP responses of haven-web, with the security and caching headers for
+ * browsers. */
+
+#define DASHBOARD_CSP                                                                                            \
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri " \
+        "'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+#define DEFAULT_CSP "default-src 'none'; frame-ancestors 'none'"
+
+/* Adds the common headers to `r`, queues it, and releases the reference. Returns MHD_NO if `r` is NULL. */
+static enum MHD_Result web_queue_response(struct MHD_Connection *c, unsigned status, const char *type,
+                                          struct MHD_Response *r)
+{
+        if (!r)
+                return MHD_NO;
+        MHD_add_response_header(r, "Content-Type", type);
+        MHD_add_response_header(r, "Cache-Control", "no-store");
+        MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
+        MHD_add_response_header(r, "Referrer-Policy", "no-referrer");
+        MHD_add_response_header(r, "Cross-Origin-Resource-Policy", "same-origin");
+        MHD_add_response_header(r, "Content-Security-Policy",
+                                text_starts_with(type, "text/html") ? DASHBOARD_CSP : DEFAULT_CSP);
+        if (strcmp(type, "text/event-stream") == 0)
+                /* This header keeps nginx from buffering the stream. */
+                MHD_add_response_header(r, "X-Accel-Buffering", "no");
+        if (status == MHD_HTTP_UNAUTHORIZED)
+                MHD_add_response_header(r, "WWW-Authenticate", "Bearer realm=\"haven\"");
+        if (status == MHD_HTTP_METHOD_NOT_ALLOWED)
+                MHD_add_response_header(r, "Allow", "GET, HEAD, OPTIONS");
+        enum MHD_Result result = MHD_queue_response(c, status, r);
+        MHD_destroy_response(r);
+        return result;
+}
+
+/* Replies with `n` bytes of `body`. Takes ownership of `body`, which must come from malloc(). */
+static enum MHD_Result web_reply_buffer(struct MHD_Connection *c, unsigned status, const char *type,
+                                        char *body, size_t n)
+{
+        struct MHD_Response *r = MHD_create_response_from_buffer(n, body, MHD_RESPMEM_MUST_FREE);
+
+        if (!r)
+                free(body);
+        return web_queue_response(c, status, type, r);
+}
+
+/* Replies with one line of plain text. */
+static enum MHD_Result web_reply_text(struct MHD_Connection *c, unsigned status, const char *text)
+{
+        char *body = NULL;
+        int n = asprintf(&body, "%s\n", text);
+
+        return n < 0 ? MHD_NO : web_reply_buffer(c, status, "text/plain; charset=utf-8", body, (size_t)n);
+}
+
+/* Replies with a JSON value. If `json` is NULL, replies with status 503 and says that havend does not
+ * respond. */
+static enum MHD_Result web_reply_json(struct MHD_Connection *c, const json_t *json)
+{
+        char *body = json ? json_dumps(json, JSON_INDENT(2)) : NULL;
+
+        return body ? web_reply_buffer(c, MHD_HTTP_OK, "application/json", body, strlen(body))
+                    : web_reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "havend does not respond");
+}
+
+/* Replies with a file that is compiled into the program. An HTML page gets a content security policy that
+ * lets it load only from this server. */
+static enum MHD_Result web_reply_file(struct MHD_Connection *c, const char *type, const char *text, size_t n)
+{
+        return web_queue_response(c, MHD_HTTP_OK, type,
+                                  MHD_create_response_from_buffer(n, (void *)text, MHD_RESPMEM_PERSISTENT));
+}
+
+/* --- Logins and commands --- */
+
+/* Handles logins and logouts in haven-web, and forwards the commands of authenticated users to havend. */
+
+#define COMMAND_TIMEOUT span_s(20)
+#define LOGIN_TIMEOUT   span_s(30)
+
+static const char *get_header(const struct web_request *request, const char *name)
+{
+        return MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
+}
+
+/* Returns true if the request comes from the dashboard's own page. This prevents cross-site request forgery:
+ * another site can make a browser submit a form with the session cookie, but cannot set the headers that are
+ * checked here. Sec-Fetch-Site is preferred to comparing Origin with Host, because it also works if a proxy
+ * rewrites the Host header. */
+static bool is_same_origin(const struct web_request *request)
+{
+        const char *site = get_header(request, "Sec-Fetch-Site"), *origin = get_header(request, "Origin"),
+                   *host = request->client.host;
+
+        if (!get_header(request, "X-Haven"))
+                return false;
+        if (site)
+                return strcmp(site, "same-origin") == 0;
+        return !origin || (host && text_starts_with(origin, "https://") && strcmp(origin + 8, host) == 0);
+}
+
+static enum MHD_Result reply_with_session_cookie(struct web_request *request, const struct web_session *s)
+{
+        static char none[] = "{}";
+        struct MHD_Response *r = MHD_create_response_from_buffer(2, none, MHD_RESPMEM_PERSISTENT);
+        char cookie[200];
+
+        web_session_format_cookie(s, cookie, sizeof(cookie));
+        if (r)
+                MHD_add_response_header(r, "Set-Cookie", cookie);
+        return web_queue_response(request->connection, MHD_HTTP_OK, "application/json", r);
+}
+
+static enum MHD_Result handle_login(struct web_context *w, struct web_request *request, const json_t *body)
+{
+        const char *name = json_string_value(json_object_get(body, "user"));
+        const char *password = json_string_value(json_object_get(body, "password"));
+        const json_t *answer;
+
+        if (!name || !password)
+                return web_reply_text(request->connection, MHD_HTTP_BAD_REQUEST,
+                                      "a user name and a password are required");
+        int fd = request->query ? -1 : web_start_password_check(name, password, request->client.address);
+        if (!request->query && fd < 0)
+                return web_reply_text(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+                                      "too many logins are in progress; try again");
+        if (!query_cache_fetch_from_fd(w->cache, request, fd, LOGIN_TIMEOUT, &answer))
+                return MHD_YES;
+        if (!json_get_bool(answer, "ok") || web_account_fingerprint(name) == 0)
+                return web_reply_text(request->connection, MHD_HTTP_FORBIDDEN, "wrong user name or password");
+        log_info("web: login from %s: user %s", request->client.address, name);
+        return reply_with_session_cookie(request, web_session_create(name));
+}
+
+/* Forwards a command to havend in the user's name. havend validates the command, and accepts only those for
+ * which request_is_routine_command() is true, such as moving a group. */
+static enum MHD_Result forward_command(struct web_context *w, struct web_request *http, json_t *body)
+{
+        const json_t *answer = NULL;
+
+        if (!http->query && web_account_is_read_only(http->id.name))
+                return web_reply_text(http->connection, MHD_HTTP_FORBIDDEN,
+                                      "permission denied: this account is read-only");
+        json_object_set_new(body, "who", json_string(http->id.name));
+        auto_free char *request = json_dumps(body, JSON_COMPACT);
+        bool here =
+                !request || query_cache_fetch(w->cache, http, request, SPAN_ZERO, COMMAND_TIMEOUT, &answer);
+        return here ? web_reply_json(http->connection, answer) : MHD_YES;
+}
+
+static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *request, const char *url,
+                                     json_t *body)
+{
+        if (strcmp(url, "/login") == 0)
+                return handle_login(w, request, body);
+        /* This function runs a second time, with `request->query` set, when havend's answer arrives. Check the
+         * login only the first time, so that the user gets the answer even if the session has ended in the
+         * meantime. */
+        if (!request->query && !web_identity_is_valid(&request->id))
+                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
+        if (strcmp(url, "/order") == 0)
+                return forward_command(w, request, body);
+        struct web_session *s = web_session_find(request->id.session);
+        if (s) {
+                log_info("web: logout from %s: user %s", request->client.address, s->name);
+                web_session_destroy(s);
+        }
+        return reply_with_session_cookie(request, NULL);
+}
+
+/* Answers a POST request to /login, /logout or /order (which runs a cluster command). The request must use
+ * TLS, and must either come from the dashboard's own page or carry an API token. */
+static enum MHD_Result web_handle_post(struct web_context *w, struct web_request *request, const char *url)
+{
+        if (!TEXT_IS_ONE_OF(url, "/login", "/logout", "/order"))
+                return web_reply_text(request->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
+                                      "method not allowed: this path is read-only");
+        if (request->id.error)
+                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, request->id.error);
+        if (!request->client.secure && request->client.forwarded)
+                return web_reply_text(
+                        request->connection, MHD_HTTP_FORBIDDEN,
+                        "commands are accepted only over HTTPS; if the reverse proxy provides TLS, list it under 'proxies' in the web section of "
+                        "haven.conf, and make it send 'X-Forwarded-Proto: https'");
+        bool has_token = request->id.name[0] && !request->id.session[0];
+        if (!request->client.secure || (!has_token && !is_same_origin(request)))
+                return web_reply_text(
+                        request->connection, MHD_HTTP_FORBIDDEN,
+                        "commands are accepted only over HTTPS, from the dashboard or with an API token");
+        if (request->body_size == sizeof(request->body))
+                return web_reply_text(request->connection, MHD_HTTP_CONTENT_TOO_LARGE,
+                                      "the request body is too large");
+        json_auto_t *body = json_loadb(request->body, request->body_size, JSON_REJECT_DUPLICATES, NULL);
+        return json_is_object(body) ? dispatch_post(w, request, url, body)
+                                    : web_reply_text(request->connection, MHD_HTTP_BAD_REQUEST,
+                                                     "the request body is not a JSON object");
+}
+
+/* Answers /me, which tells the dashboard who is logged in, whether logins are enabled, and on which port TLS
+ * is available. */
+static enum MHD_Result web_handle_current_user(struct web_context *w, struct web_request *request)
+{
+        json_auto_t *me =
+                json_pack("{s:s, s:b, s:b, s:b, s:i}", "user", request->id.name, "read_only",
+                          web_account_is_read_only(request->id.name), "logins", w->logins_enabled, "tls",
+                          request->client.secure, "tls_port", request->client.forwarded ? 0 : w->tls_port);
+
+        return web_reply_json(request->connection, me);
+}
+
+/* --- Routes --- */
 
 /* --- The dashboard's files --- */
 
@@ -198,15 +415,15 @@ static const struct json_route {
 };
 
 static enum MHD_Result handle_json_route(struct web_context *w, struct web_request *request,
-                                         const struct json_route *d)
+                                         const struct json_route *route)
 {
         const json_t *answer;
 
-        if (!query_cache_fetch(w->cache, request, d->request, span_ms(d->max_age_ms), span_ms(d->timeout_ms),
-                               &answer))
+        if (!query_cache_fetch(w->cache, request, route->request, span_ms(route->max_age_ms),
+                               span_ms(route->timeout_ms), &answer))
                 return MHD_YES;
-        if (answer && d->member)
-                answer = json_object_get(answer, d->member);
+        if (answer && route->member)
+                answer = json_object_get(answer, route->member);
         return web_reply_json(request->connection, answer);
 }
 
@@ -256,40 +473,38 @@ static enum MHD_Result handle_metrics(struct web_context *w, struct web_request 
                             json_object_get(json_object_get(answer, "lvs"), "directors"));
 }
 
-static enum MHD_Result handle_explain(struct web_context *w, struct web_request *v)
+static enum MHD_Result handle_explain(struct web_context *w, struct web_request *http)
 {
-        const char *group = MHD_lookup_connection_value(v->connection, MHD_GET_ARGUMENT_KIND, "group");
+        const char *group = MHD_lookup_connection_value(http->connection, MHD_GET_ARGUMENT_KIND, "group");
         const json_t *answer;
         char request[100];
 
         if (!group || !text_is_valid_name(group) || strlen(group) >= HAVEN_NAME_SIZE)
-                return web_reply_text(v->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
+                return web_reply_text(http->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
         snprintf(request, sizeof(request), "{\"command\": \"explain\", \"group\": \"%s\"}", group);
-        if (!query_cache_fetch(w->cache, v, request, CACHE_MAX_AGE, QUERY_TIMEOUT, &answer))
+        if (!query_cache_fetch(w->cache, http, request, CACHE_MAX_AGE, QUERY_TIMEOUT, &answer))
                 return MHD_YES;
-        return web_reply_json(v->connection, answer);
+        return web_reply_json(http->connection, answer);
 }
 
 /* Answers /foresee, which simulates where the groups would run after a change. Without query parameters, it
  * simulates for each node that the node fails, and that it is put in standby. The parameter "node" restricts
  * that to one node. With "group" as well, it simulates moving the group to that node. */
-static enum MHD_Result handle_placement_simulation(struct web_context *w, struct web_request *v)
+static enum MHD_Result handle_placement_simulation(struct web_context *w, struct web_request *http)
 {
         static const char *const names[] = {"group", "node"};
-        json_t *request = json_pack("{s:s}", "command", "foresee");
+        json_auto_t *request = json_pack("{s:s}", "command", "foresee");
         const json_t *answer = NULL;
 
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
                 const char *value =
-                        MHD_lookup_connection_value(v->connection, MHD_GET_ARGUMENT_KIND, names[i]);
+                        MHD_lookup_connection_value(http->connection, MHD_GET_ARGUMENT_KIND, names[i]);
                 if (value && strlen(value) < HAVEN_NAME_SIZE)
                         json_object_set_new(request, names[i], json_string(value));
         }
-        char *text = json_dumps(request, JSON_COMPACT);
-        bool here = !text || query_cache_fetch(w->cache, v, text, span_s(1), QUERY_TIMEOUT, &answer);
-        free(text);
-        json_decref(request);
-        return here ? web_reply_json(v->connection, answer) : MHD_YES;
+        auto_free char *text = json_dumps(request, JSON_COMPACT);
+        bool here = !text || query_cache_fetch(w->cache, http, text, span_s(1), QUERY_TIMEOUT, &answer);
+        return here ? web_reply_json(http->connection, answer) : MHD_YES;
 }
 
 static enum MHD_Result handle_event_stream(struct web_context *w, struct web_request *request)
@@ -367,8 +582,7 @@ enum MHD_Result web_handle_request(struct web_context *w, struct web_request *re
 {
         bool post = w->logins_enabled && strcmp(method, "POST") == 0;
 
-        if (!post && strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0 &&
-            strcmp(method, "OPTIONS") != 0)
+        if (!post && !TEXT_IS_ONE_OF(method, "GET", "HEAD", "OPTIONS"))
                 return web_reply_text(request->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
                                       "method not allowed: this path is read-only");
         if (!is_allowed_host(w, request->client.host))
@@ -379,7 +593,7 @@ enum MHD_Result web_handle_request(struct web_context *w, struct web_request *re
                 return web_handle_post(w, request, url);
         if (strcmp(url, "/me") == 0)
                 return web_handle_current_user(w, request);
-        if (strncmp(url, "/group/", 7) == 0)
+        if (text_starts_with(url, "/group/"))
                 return handle_group_health(w, request, url + 7);
         return strcmp(url, "/node") == 0 ? handle_node_health(w, request)
                                          : handle_protected_path(w, request, url);

@@ -2,6 +2,7 @@
  * cannot serve. */
 #include "config/resource/cloud_provider.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "config/resource/mac.h"
@@ -88,7 +89,7 @@ static void validate_provider_values(struct config_tree *t, const struct config_
                              r->name);
         validate_url(t, r, "provider-url", p->url);
         validate_url(t, r, "provider-metadata-url", p->metadata_url);
-        if (p->url && strncmp(p->url, "http://", 7) == 0)
+        if (p->url && text_starts_with(p->url, "http://"))
                 config_warning(
                         t, r->place,
                         "address %s: 'provider-url' uses http, so the credentials are sent unencrypted; use https",

@@ -1,7 +1,7 @@
 /* Validates directors, their virtual services and their real servers against the limits of IPVS and
  * nftables. */
 
-#include "base/text.h"
+#include "base/parse.h"
 #include "config/strict.h"
 #include "config/validate/validate.h"
 
@@ -107,11 +107,8 @@ static void validate_numeric_settings(struct config_tree *t, const struct config
  * auto, an unsupported feature is reported when the director starts. */
 static const char *find_unsupported_nft_feature(const struct config_virtual_service *v)
 {
-        static const char *const known[] = {"rr", "wrr", "sh", "mh"};
-        bool known_scheduler = false;
+        bool known_scheduler = TEXT_IS_ONE_OF(v->scheduler, "rr", "wrr", "sh", "mh");
 
-        for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-                known_scheduler |= strcmp(v->scheduler, known[i]) == 0;
         return v->mark            ? "firewall marks; specify an address and port"
                : v->port == 0     ? "a virtual service without a port; specify a port"
                : v->one_packet    ? "per-packet scheduling; remove the 'one-packet' setting"
@@ -140,7 +137,7 @@ static void validate_nft_server(struct config_tree *t, const struct config_virtu
 static void validate_nft_server_count(struct config_tree *t, const struct config_director *d,
                                       const struct config_virtual_service *v)
 {
-        bool hashed = strcmp(v->scheduler, "sh") == 0 || strcmp(v->scheduler, "mh") == 0;
+        bool hashed = TEXT_IS_ONE_OF(v->scheduler, "sh", "mh");
         size_t maximum = hashed ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX, count = v->has_fallback;
 
         for (char **name = v->pool; name && *name; name++) {

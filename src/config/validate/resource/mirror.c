@@ -1,5 +1,6 @@
 /* Validates the directory, nodes and receivers of each mirror. Called by config_validate(). */
 
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "config/validate/validate.h"
@@ -21,7 +22,7 @@ static bool is_system_directory(const char *path)
                 if (strcmp(path, whole[i]) == 0)
                         return true;
         for (size_t i = 0; i < ARRAY_SIZE(below); i++)
-                if (strncmp(path, below[i], strlen(below[i])) == 0)
+                if (text_starts_with(path, below[i]))
                         return true;
         return false;
 }

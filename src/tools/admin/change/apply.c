@@ -5,15 +5,13 @@
  * version on to the others (sync.c). If a node fails to reload, or a group that served before does
  * not come up again, the coordinator reverts the version. */
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/json.h"
-#include "base/text.h"
 #include "config/output/diff.h"
 #include "config/parser/syntax_tree.h"
 #include "tools/admin/admin.h"
-#include "tools/admin/change/added_groups.h"
-#include "tools/admin/change/effects.h"
 #include "tools/admin/change/named_files.h"
-#include "tools/admin/change/start_prediction.h"
+#include "tools/admin/change/prediction.h"
 #include "tools/admin/change/verification.h"
 #include "tools/admin/snapshot.h"
 #include "tools/admin/version_store.h"
@@ -69,8 +67,8 @@ static bool admin_check_for_lost_update(const json_t *current, const json_t *fre
             (has_same_member(current, fresh, "user") && has_same_member(current, fresh, "node")) ||
             !has_same_member(in_effect, json_object_get(fresh, "previous"), "digest"))
                 return true;
-        json_t *undo = list_differences(in_effect, json_object_get(current, "previous"));
-        json_t *change = list_differences(in_effect, json_object_get(fresh, "next"));
+        json_auto_t *undo = list_differences(in_effect, json_object_get(current, "previous"));
+        json_auto_t *change = list_differences(in_effect, json_object_get(fresh, "next"));
         bool undoes = json_object_size(change) > json_object_size(undo) ||
                       file_time < json_get_integer(current, "time");
         json_object_foreach(undo, each, unused)
@@ -84,8 +82,6 @@ static bool admin_check_for_lost_update(const json_t *current, const json_t *fre
                            "make your change again with 'haven edit'; to undo that version, add --force",
                            (long long)json_get_integer(current, "number"), json_get_string(current, "user"),
                            json_get_string(current, "node"), line);
-        json_decref(undo);
-        json_decref(change);
         return !undoes || !line;
 }
 
@@ -130,9 +126,8 @@ static bool begin_transaction(struct apply_transaction *apply, const char *run_d
                                            apply->current_version) > 0)
                         apply->current_version = json_object_get(apply->node_state[i], "version");
         }
-        json_t *digest = snapshot_digest(s->config);
+        json_auto_t *digest = snapshot_digest(s->config);
         bool same = json_equal(digest, json_object_get(apply->node_state[s->self], "running"));
-        json_decref(digest);
         return same ||
                admin_fail(
                        why,
@@ -182,7 +177,7 @@ static json_t *build_new_config_snapshot(struct apply_transaction *apply, char w
                 return snapshot_from_validated_files(
                         file[0] ? file : json_get_string(apply->node_state[apply->session->self], "path"),
                         json_object_get(apply->result, "notes"), why);
-        json_t *request =
+        json_auto_t *request =
                 json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(apply->args, "restore"));
         json_t *snapshot = NULL;
         /* Ask the online nodes in turn for the version to restore. A single node may lack it, if that node
@@ -192,7 +187,6 @@ static json_t *build_new_config_snapshot(struct apply_transaction *apply, char w
                         snapshot = json_object_get(
                                 admin_session_request(apply->session, i, json_incref(request), why),
                                 "snapshot");
-        json_decref(request);
         return json_incref(snapshot);
 }
 
@@ -512,14 +506,12 @@ static bool is_based_on_current_version(const struct apply_transaction *apply,
 /* Selects the groups to verify. Fails if the nodes predict that one of them would stop. */
 static bool predict_groups(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])
 {
-        struct view *status = admin_fetch_status(apply->session->run_dir, why);
+        auto_free struct view *status = admin_fetch_status(apply->session->run_dir, why);
 
         if (status)
                 admin_watch_serving_groups(status, &apply->watch);
-        bool good = status &&
-                    admin_judge_start_obstacles(apply->session, apply->fresh, status, &apply->watch, why);
-        free(status);
-        return good;
+        return status &&
+               admin_judge_start_obstacles(apply->session, apply->fresh, status, &apply->watch, why);
 }
 
 static bool prepare_on_all_nodes(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])

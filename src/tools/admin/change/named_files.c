@@ -1,9 +1,11 @@
 /* Finds, sends and installs the files that a configuration names (named_files.h). */
 #include "tools/admin/change/named_files.h"
 
+#include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "tools/admin/config_files.h"
@@ -29,7 +31,7 @@ static size_t directory_prefix(const char *main, const char *path)
         const char *slash = strrchr(main, '/');
         size_t n = slash ? (size_t)(slash + 1 - main) : 0;
 
-        if (strncmp(path, DEFAULT_DIRECTORY, strlen(DEFAULT_DIRECTORY)) == 0)
+        if (text_starts_with(path, DEFAULT_DIRECTORY))
                 return strlen(DEFAULT_DIRECTORY);
         return main[0] == '/' && memmem(main, n, "/haven/", strlen("/haven/")) && strncmp(path, main, n) == 0
                        ? n
@@ -46,22 +48,18 @@ static bool is_in_directory(const char *main, const char *path)
 static json_t *read_named_file(const char *path, const struct stat *st)
 {
         size_t size = sodium_base64_encoded_len(FILE_SIZE_MAX, BASE64_VARIANT);
-        uint8_t *bytes = config_xcalloc(FILE_SIZE_MAX + 1, 1);
-        char *encoded = config_xcalloc(size, 1);
+        auto_free uint8_t *bytes = config_xcalloc(FILE_SIZE_MAX + 1, 1);
+        auto_free char *encoded = config_xcalloc(size, 1);
         ssize_t n = file_read(path, bytes, FILE_SIZE_MAX + 1);
         const struct passwd *user = getpwuid(st->st_uid);
         const struct group *group = getgrgid(st->st_gid);
-        json_t *file =
-                n < 0 || n > FILE_SIZE_MAX
-                        ? NULL
-                        : json_pack("{s:s, s:i, s:s, s:s, s:s}", "path", path, "mode",
-                                    (int)(st->st_mode & 0777), "user", user ? user->pw_name : "", "group",
-                                    group ? group->gr_name : "", "bytes",
-                                    sodium_bin2base64(encoded, size, bytes, (size_t)n, BASE64_VARIANT));
 
-        free(bytes);
-        free(encoded);
-        return file;
+        return n < 0 || n > FILE_SIZE_MAX
+                       ? NULL
+                       : json_pack("{s:s, s:i, s:s, s:s, s:s}", "path", path, "mode",
+                                   (int)(st->st_mode & 0777), "user", user ? user->pw_name : "", "group",
+                                   group ? group->gr_name : "", "bytes",
+                                   sodium_bin2base64(encoded, size, bytes, (size_t)n, BASE64_VARIANT));
 }
 
 /* Copies the path that begins at `at` in the text of a configuration. It may be followed by arguments, or contain
@@ -161,7 +159,7 @@ bool named_files_stage(const char *main, const json_t *request, json_t *pending,
                        char why[static ADMIN_ERROR_SIZE])
 {
         const json_t *files = json_object_get(request, "files");
-        uint8_t *bytes = config_xcalloc(FILE_SIZE_MAX, 1);
+        auto_free uint8_t *bytes = config_xcalloc(FILE_SIZE_MAX, 1);
         bool good = true;
         size_t size;
 
@@ -173,7 +171,6 @@ bool named_files_stage(const char *main, const json_t *request, json_t *pending,
                                       BASE64_VARIANT) == 0)
                         good = stage_named_file(request, file, bytes, size, pending, notes, why);
         }
-        free(bytes);
         return good;
 }
 

@@ -2,6 +2,7 @@
 #include "tools/admin/change/verification.h"
 
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
@@ -21,7 +22,7 @@
 
 struct view *admin_fetch_status(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
+        json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
         struct view *v = config_xcalloc(1, sizeof(*v));
 
         if (!response || view_from_json(json_object_get(response, "view"), v) != 0) {
@@ -30,7 +31,6 @@ struct view *admin_fetch_status(const char *run_dir, char why[static ADMIN_ERROR
                 free(v);
                 v = NULL;
         }
-        json_decref(response);
         return v;
 }
 
@@ -125,13 +125,12 @@ bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[
         instant since = instant_now();
 
         for (; instant_before(instant_now(), end); usleep(POLL_INTERVAL_US)) {
-                struct view *v = admin_fetch_status(run_dir, why);
+                auto_free struct view *v = admin_fetch_status(run_dir, why);
                 bool works = v && v->quorum_held && strcmp(v->arbiter, type) == 0 &&
                              (!v->arbiter_code[0] ||
                               (strcmp(v->arbiter_code, "arbiter-changing") == 0 && has_offline_node(v)));
                 if (v && !works)
                         admin_fail(why, "arbiter %s cannot vote: %s", type, v->arbiter_text);
-                free(v);
                 if (!works)
                         since = instant_now();
                 else if (span_between(since, instant_now()).us >= SETTLE_TIME.us)
@@ -145,11 +144,11 @@ void admin_append_failure_cause(const char *run_dir, int64_t since_us, const str
 {
         char cause[ADMIN_ERROR_SIZE] = "";
         bool good;
-        char *output = admin_run_haven_cli(
+        auto_free char *output = admin_run_haven_cli(
                 run_dir, (const char *const[]){"events", "--all", "--json", "-n", "100", NULL}, &good);
 
         for (char *line, *rest = output; (line = strsep(&rest, "\n"));) {
-                json_t *event = json_loads(line, 0, NULL);
+                json_auto_t *event = json_loads(line, 0, NULL);
                 if (json_get_integer(event, "wall_us") >= since_us &&
                     service_watch_find(watch, json_get_string(event, "subject")) &&
                     text_has_word("resource-failed check-failed start-failed run-failed",
@@ -157,9 +156,7 @@ void admin_append_failure_cause(const char *run_dir, int64_t since_us, const str
                     !cause[0])
                         admin_fail(cause, "on %s: %s", json_get_string(event, "node"),
                                    json_get_string(event, "text"));
-                json_decref(event);
         }
-        free(output);
         if (cause[0])
                 admin_fail(why, "%s\n  %s", why, cause);
 }
@@ -167,13 +164,12 @@ void admin_append_failure_cause(const char *run_dir, int64_t since_us, const str
 static bool is_any_added_group_running(const char *run_dir, const struct config *old)
 {
         char why[ADMIN_ERROR_SIZE];
-        struct view *v = admin_fetch_status(run_dir, why);
+        auto_free struct view *v = admin_fetch_status(run_dir, why);
         bool running = false;
 
         for (int i = 0; v && i < v->group_count; i++)
                 running |= config_find_group(old, v->group[i].name) < 0 &&
                            (v->group[i].node[0] || v->group[i].running_on[0]);
-        free(v);
         return running;
 }
 
@@ -188,4 +184,88 @@ void admin_stop_added_groups(const char *run_dir, const struct config *old, cons
                                 run_dir, json_pack("{s:s, s:s}", "command", "stop", "group", g->name), why));
         while (is_any_added_group_running(run_dir, old) && instant_before(instant_now(), end))
                 usleep(POLL_INTERVAL_US);
+}
+
+/* --- Added groups --- */
+
+/* How long to keep waiting for a group that is stopped or failed. It can be in that state briefly between two
+ * attempts to start it. */
+#define GROUP_STATE_SETTLE_TIME span_s(3)
+
+/* A new group needs an explicit start request. A group of the same name may have been stopped and removed
+ * earlier, for example by a rollback, and the cluster still remembers that it was stopped. */
+void admin_start_added_groups(const struct admin_session *s, const struct config *fresh, json_t *added)
+{
+        char why[ADMIN_ERROR_SIZE];
+
+        for (size_t i = 0; i < fresh->group_count; i++) {
+                const struct config_group *g = &fresh->group[i];
+                if (g->policy.initial_state != INITIAL_STARTED || config_find_group(s->config, g->name) >= 0)
+                        continue;
+                json_auto_t *response = admin_daemon_request(
+                        s->run_dir, json_pack("{s:s, s:s}", "command", "start", "group", g->name), why);
+                json_array_append_new(added, json_pack("{s:s, s:o*}", "group", g->name, "error",
+                                                       response ? NULL : admin_sanitize_text(why)));
+        }
+}
+
+/* Copies the group's state from `status` to `entry`. `missing` is the reason to report if the status lacks
+ * the group. */
+static void update_group_state(json_t *entry, const json_t *status, const char *missing)
+{
+        const json_t *g = view_json_find(status, "groups", json_get_string(entry, "group"));
+        const char *state = g ? json_get_string(g, "state") : "unknown", *node = json_get_string(g, "node"),
+                   *reason = g ? json_get_string(g, "text") : missing;
+        json_object_set_new(entry, "state", json_string(state));
+        json_object_set_new(entry, "text",
+                            json_sprintf("%s%s%s%s%s", state, node[0] ? " on " : "", node,
+                                         reason[0] ? ": " : "", reason));
+}
+
+static void wait_for_stable_group_states(const char *run_dir, json_t *added, span limit)
+{
+        instant end = instant_add(instant_now(), limit),
+                settled = instant_add(instant_now(), GROUP_STATE_SETTLE_TIME);
+
+        for (;; usleep(100000)) {
+                char why[ADMIN_ERROR_SIZE] = "the group is not in the status of this node";
+                json_auto_t *response =
+                        admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
+                instant now = instant_now();
+                bool all_started = true;
+
+                for (size_t i = 0; i < json_array_size(added); i++) {
+                        json_t *entry = json_array_get(added, i);
+                        update_group_state(entry, json_object_get(response, "view"), why);
+                        all_started &= json_has_string(entry, "state", "started");
+                        if (json_has_string(entry, "state", "starting") ||
+                            json_has_string(entry, "state", "stopping") ||
+                            json_has_string(entry, "state", "unknown"))
+                                settled = instant_add(now, GROUP_STATE_SETTLE_TIME);
+                }
+                if (all_started || instant_reached(now, settled) || instant_reached(now, end))
+                        return;
+        }
+}
+
+bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
+                                 char why[static ADMIN_ERROR_SIZE])
+{
+        why[0] = '\0';
+        if (json_array_size(added) > 0)
+                wait_for_stable_group_states(run_dir, added, limit);
+        for (size_t i = 0; i < json_array_size(added); i++) {
+                json_t *entry = json_array_get(added, i);
+                const char *name = json_get_string(entry, "group");
+
+                if (json_has_string(entry, "state", "failed") || json_has_string(entry, "state", "blocked") ||
+                    json_has_string(entry, "state", "unknown"))
+                        admin_fail(why, "%sgroup %s has not started; see 'haven explain %s'\n", why, name,
+                                   name);
+                else if (json_has_string(entry, "state", "stopped") && json_get_string(entry, "error")[0])
+                        admin_fail(why, "%scannot start group %s: %s; run 'haven start %s'\n", why, name,
+                                   json_get_string(entry, "error"), name);
+                json_object_del(entry, "error");
+        }
+        return why[0] == '\0';
 }

@@ -31,12 +31,6 @@ int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SI
 bool agents_run_validate_all(const struct config *c, int self);
 
 /* Check all `ocf` sections, or a single one, against the metadata of their agents. Errors and warnings, such
- * as an agent that is missing on this machine, are printed on stderr. Return false if there is an error.
- * Defined in check_parameters.c. */
+ * as an agent that is missing on this machine, are printed on stderr. Return false if there is an error. */
 bool agents_check_all_resources(const struct config *c);
 bool agents_check_resource(const struct config *c, const struct config_resource *r);
-
-/* Starts and stops a resource on this machine, to test whether its agent follows the OCF rules. `what` is
- * either a whole section, "ocf NAME { ... }", or the NAME of a section in the configuration file `path`. A
- * NULL `path` selects the machine's own configuration. Defined in conformance_test.c. */
-enum cli_status agents_test_resource(const struct arguments *a, const char *what, const char *path);

@@ -10,7 +10,6 @@
 #include "resource/director/server_farm.h"
 #include "tools/import/import.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -23,11 +22,9 @@ struct running_state_comparison {
         int differences;
 };
 
-static void report_difference(struct running_state_comparison *c, const struct config_group *g,
-                              const char *format, ...) __attribute__((format(printf, 3, 4)));
-
-static void report_difference(struct running_state_comparison *c, const struct config_group *g,
-                              const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void report_difference(struct running_state_comparison *c,
+                                                                    const struct config_group *g,
+                                                                    const char *format, ...)
 {
         va_list args;
 

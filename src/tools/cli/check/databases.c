@@ -17,7 +17,6 @@
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -293,11 +292,8 @@ static void check_database_prerequisites(const struct config_resource *r)
                 cli_check_unlogged_tables(r);
 }
 
-void cli_check_databases(const struct config *c)
+void cli_check_databases(const struct config *c, int self)
 {
-        char host[HOST_NAME_MAX + 1] = "";
-        int self = gethostname(host, sizeof(host) - 1) == 0 ? config_find_node_by_hostname(c, host) : -1;
-
         for (size_t i = 0; self >= 0 && i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
                 const struct config_resource *r = config_replicated_resource(g);

@@ -1,8 +1,10 @@
 /* The part of `haven check` that deals with directors (load balancers). It validates their ldirectord files,
  * checks IP forwarding, and reports whether established connections survive a failover. */
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/text.h"
 #include "resource/director/plan.h"
-#include "tools/cli/commands/drill_client.h"
+#include "tools/cli/check/obstacles.h"
 #include "tools/cli/offline.h"
 
 #include <errno.h>
@@ -66,7 +68,7 @@ static void warn_if_forwarding_off(const struct config_group *g, const struct co
         } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
                        {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
 
-        for (size_t i = 0; i < sizeof(setting) / sizeof(setting[0]); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(setting); i++) {
                 const struct config_real_server *behind =
                         find_nat_real_server(r->director, setting[i].family);
                 if (behind && file_read_number(setting[i].path, 1) == 0)
@@ -93,7 +95,7 @@ static size_t count_hash_scheduled_services(const struct config_director *d)
         size_t n = 0;
 
         for (size_t i = 0; i < d->virtual_count; i++)
-                n += strcmp(d->virtual[i].scheduler, "sh") == 0 || strcmp(d->virtual[i].scheduler, "mh") == 0;
+                n += TEXT_IS_ONE_OF(d->virtual[i].scheduler, "sh", "mh");
         return n;
 }
 

@@ -56,6 +56,24 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
         return true;
 }
 
+bool cli_is_local_address(const char *address)
+{
+        struct ifaddrs *all = NULL;
+        struct ip wanted, ip;
+        bool own = false;
+
+        if (ip_parse(address, &wanted) != 0 || getifaddrs(&all) != 0)
+                return false;
+        for (const struct ifaddrs *i = all; i && !own; i = i->ifa_next) {
+                if (!i->ifa_addr || (i->ifa_addr->sa_family != AF_INET && i->ifa_addr->sa_family != AF_INET6))
+                        continue;
+                ip_from_sockaddr(i->ifa_addr, &ip);
+                own = ip_equal(&ip, &wanted);
+        }
+        freeifaddrs(all);
+        return own;
+}
+
 /* Returns false if no interface of this machine is in a subnet that contains `ip`. */
 static bool is_in_local_subnet(const struct ip *ip)
 {

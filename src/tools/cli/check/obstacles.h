@@ -1,5 +1,5 @@
 /* Finds what would keep a resource from starting on this machine. `haven check` warns about such an obstacle,
- * and `haven apply` refuses a change that has one on every node. Each function returns true if there is an
+ * and `haven apply` refuses a change that has one on every node. Each search returns true if there is an
  * obstacle, and describes it in `text`. */
 #pragma once
 
@@ -20,3 +20,5 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
 /* Returns the value from the line "NAME=VALUE" in `properties`, or "" if there is no such line. The result is
  * valid until the next call. */
 const char *cli_get_unit_property(const char *properties, const char *name);
+/* Returns true if `address` is assigned to an interface of this machine. */
+bool cli_is_local_address(const char *address);

@@ -3,6 +3,7 @@
 #include "tools/cli/connection.h"
 
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/instant.h"
 #include "base/text.h"
 #include "state/paths.h"
@@ -38,7 +39,7 @@ static enum cli_status exec_haven_admin(const struct arguments *a, const char *n
                         "an argument is not valid UTF-8; check the encoding of the terminal with 'locale'");
         json_object_set_new(arguments, "json", json_boolean(a->given[OPTION_JSON]));
         json_object_set_new(arguments, "user", json_string(cli_user_name()));
-        char *text = json_dumps(arguments, JSON_COMPACT);
+        auto_free char *text = json_dumps(arguments, JSON_COMPACT);
         json_decref(arguments);
         enum cli_status status = geteuid() == 0
                                          ? cli_connection_open(&c, a->socket, false)
@@ -52,7 +53,6 @@ static enum cli_status exec_haven_admin(const struct arguments *a, const char *n
                         "cannot run haven-admin: %s; it is missing if haven was built with -Dmirror=disabled",
                         strerror(error ? error : errno));
         }
-        free(text);
         return status;
 }
 

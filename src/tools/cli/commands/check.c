@@ -3,18 +3,80 @@
  * for other commands (offline.h). */
 #include "tools/cli/agents/agents.h"
 
+#include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/text.h"
 #include "cluster/timing/delay_stats.h"
 #include "cluster/timing/restart_cost.h"
 #include "config/parser/source_file.h"
 #include "config/resource/freeze.h"
 #include "config/resource/replicas.h"
+#include "state/paths.h"
+#include "tools/cli/offline.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+/* --- File systems on shared disks --- */
+
+#define HAVEN_MOUNT_TIMEOUT span_s(20) /* timeout for haven-mount, because a disk may hang */
+
+static const char *describe_disk_protection(const struct config_resource *r)
+{
+        switch (r->filesystem.guard) {
+        case DISK_GUARD_RESERVATION:
+                return "protected by a SCSI reservation, which lets only the active node write to the disk";
+        case DISK_GUARD_LEASE:
+                return "haven mounts it on only one node at a time, and a heartbeat written to the disk shows whether another node is still using it";
+        default:
+                return "haven mounts it on only one node at a time, but nothing on the disk prevents another node from mounting it too";
+        }
+}
+
+/* Prints haven-mount's description of the disk, if the disk is attached to this machine and this user may
+ * read it. */
+static void print_disk_description(const struct config_resource *r)
+{
+        char path[PATH_SIZE], device[300], output[512];
+
+        if (access(r->filesystem.device, R_OK) == -1 || path_find_program("haven-mount", path) != 0)
+                return;
+        text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->filesystem.device);
+        struct child_run run = {.argv = (char *[]){path, "describe", NULL},
+                                .env = (char *[]){device, "OCF_RESKEY_record=none", NULL},
+                                .limit = HAVEN_MOUNT_TIMEOUT,
+                                .output = output,
+                                .size = sizeof(output)};
+        if (child_run(&run) == 0 && run.status == 0)
+                printf("; %.*s", (int)strcspn(output, "\n"), output);
+}
+
+/* Prints how each file system of the group is protected against being mounted on two nodes at once, and which
+ * protection its disk supports. */
+static void cli_describe_filesystems(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                if (r->kind != RESOURCE_FILESYSTEM)
+                        continue;
+                if (config_replicated_resource(g)) {
+                        printf("  filesystem %s: on drbd %s, which is replicated to each node\n", r->name,
+                               config_replicated_resource(g)->name);
+                        continue;
+                }
+                printf("  filesystem %s: %s", r->name, describe_disk_protection(r));
+                fflush(stdout);
+                print_disk_description(r);
+                putchar('\n');
+        }
+}
+
+/* --- The command --- */
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
 {
@@ -31,12 +93,11 @@ const char *cli_default_config_path(void)
 static struct config *read_config_from_stdin(void)
 {
         char why[SOURCE_REASON_SIZE];
-        char *text = config_source_read_fd(STDIN_FILENO, why);
+        auto_free char *text = config_source_read_fd(STDIN_FILENO, why);
         struct config *c = text ? config_parse(text, "standard input", on_config_error, NULL) : NULL;
 
         if (!text)
                 on_config_error(NULL, "standard input", 0, why);
-        free(text);
         return c;
 }
 
@@ -45,6 +106,11 @@ struct config *cli_load_config_file(const char *path)
         if (path && strcmp(path, "-") == 0)
                 return read_config_from_stdin();
         return config_load(path ? path : cli_default_config_path(), on_config_error, NULL);
+}
+
+void cli_cleanup_config(struct config **c)
+{
+        config_free(*c);
 }
 
 struct config *cli_load_config(const struct arguments *a)
@@ -432,14 +498,11 @@ enum cli_status command_check(const struct command *command, const struct argume
         if (a->given[OPTION_VALIDATE_AGENTS] && geteuid() != 0)
                 return cli_fail(
                         "--validate-agents runs OCF agents, which requires root; try again with sudo");
-        struct config *c = cli_load_config(a);
+        auto_config struct config *c = cli_load_config(a);
         if (!c)
                 return CLI_FAILED;
-        if (a->given[OPTION_AGAINST_RUNNING]) {
-                bool same = cli_check_against_running(a, c);
-                config_free(c);
-                return same ? CLI_OK : CLI_FAILED;
-        }
+        if (a->given[OPTION_AGAINST_RUNNING])
+                return cli_check_against_running(a, c) ? CLI_OK : CLI_FAILED;
         bool good = a->given[OPTION_PRINT] || cli_check_referenced_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || cli_check_director_files(c)) && good;
         /* `itself` is true if the configuration file has no errors, including in the parameters of OCF
@@ -452,7 +515,6 @@ enum cli_status command_check(const struct command *command, const struct argume
                 if (itself)
                         fprintf(stderr, "%s is valid, but the problems listed above must be fixed\n",
                                 c->path);
-                config_free(c);
                 return CLI_FAILED;
         }
         if (a->given[OPTION_PRINT] && a->given[OPTION_SECRETS]) {
@@ -484,6 +546,5 @@ enum cli_status command_check(const struct command *command, const struct argume
                 print_watch_sections(c);
                 warn_if_reload_slow(c);
         }
-        config_free(c);
         return CLI_OK;
 }

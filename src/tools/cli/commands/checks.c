@@ -5,17 +5,16 @@
 #include "api/print.h"
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/instant.h"
 #include "base/json.h"
-#include "base/text.h"
 #include "config/output/secret.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/offline.h"
 #include "tools/cli/probe_once.h"
 
-#include <assert.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -66,13 +65,12 @@ static void print_probe_report(const struct config_check *check, const struct ch
         config_check_format_target(check, target);
         cli_format_probe_report(check, report, text);
         if (as_json) {
-                json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:i, s:I, s:s, s:s}", "kind",
-                                      config_check_type_name(check->type), "target", target, "finding",
-                                      finding, "reason", reason_name(o.reason), "detail", o.detail, "took_us",
-                                      (json_int_t)o.duration.us, "said", report->message, "text", text);
-                json_dumpf(j, stdout, JSON_INDENT(2));
-                putchar('\n');
-                json_decref(j);
+                json_auto_t *j =
+                        json_pack("{s:s, s:s, s:s, s:s, s:i, s:I, s:s, s:s}", "kind",
+                                  config_check_type_name(check->type), "target", target, "finding", finding,
+                                  "reason", reason_name(o.reason), "detail", o.detail, "took_us",
+                                  (json_int_t)o.duration.us, "said", report->message, "text", text);
+                cli_print_json(j, JSON_INDENT(2));
                 return;
         }
         if (reason_to_probe_status(o.reason) == PROBE_FAILED)
@@ -85,9 +83,10 @@ static void print_probe_report(const struct config_check *check, const struct ch
         putchar('\n');
 }
 
-enum cli_status command_try_check(const char *text, bool as_json)
+/* Runs a health check once. `check` is its configuration section, written as KIND { ... }. */
+static enum cli_status command_try_check(const char *text, bool as_json)
 {
-        struct config *c = parse_check_section(text);
+        auto_config struct config *c = parse_check_section(text);
         struct checker_packet report = {0};
 
         if (!c)
@@ -109,7 +108,6 @@ enum cli_status command_try_check(const char *text, bool as_json)
                 print_probe_report(check, &report, as_json);
         if (!error && reason_to_probe_status(report.outcome.reason) == PROBE_SUCCEEDED)
                 status = CLI_OK;
-        config_free(c);
         return status;
 }
 
@@ -118,7 +116,7 @@ enum cli_status command_try_check(const char *text, bool as_json)
 static const char *format_json_duration(const json_t *object, const char *key,
                                         char text[static SPAN_TEXT_SIZE])
 {
-        int64_t us = json_integer_value(json_object_get(object, key));
+        int64_t us = json_get_integer(object, key);
 
         text[0] = '\0';
         return us < 0 ? text : duration_format(span_us(us), text);
@@ -167,38 +165,24 @@ static bool any_group_has_health_checks(const struct view *v)
         return false;
 }
 
-static enum cli_status print_all_checks(const json_t *view, const json_t *checks)
+static enum cli_status print_all_checks(const json_t *status, const json_t *checks)
 {
         const json_t *watched = json_object_get(checks, "watched"), *marks = json_object_get(checks, "marks");
         const json_t *own = json_object_get(checks, "own");
-        struct view *v = calloc(1, sizeof(*v));
-        const json_t *one;
-        size_t i;
+        auto_free struct view *v = cli_decode_status(status);
 
-        assert(v);
-        int error = view_from_json(view, v);
-        if (!error &&
-            (any_group_has_health_checks(v) || json_array_size(watched) + json_array_size(own) == 0))
+        if (!v)
+                return CLI_FAILED;
+        if (any_group_has_health_checks(v) || json_array_size(watched) + json_array_size(own) == 0)
                 view_print_checks(v, cli_use_color(), stdout);
-        free(v);
-        if (error)
-                return cli_fail(
-                        "the response from havend contains no status; run 'haven version' to check whether "
-                        "haven and havend are of different versions");
-        json_array_foreach(own, i, one)
-        {
-                print_node_check(one);
-        }
-        json_array_foreach(watched, i, one)
-        {
-                print_watched_service(one);
-        }
+        for (size_t i = 0; i < json_array_size(own); i++)
+                print_node_check(json_array_get(own, i));
+        for (size_t i = 0; i < json_array_size(watched); i++)
+                print_watched_service(json_array_get(watched, i));
         if (json_array_size(marks) > 0)
                 putchar('\n');
-        json_array_foreach(marks, i, one)
-        {
-                print_alert_suppression(one);
-        }
+        for (size_t i = 0; i < json_array_size(marks); i++)
+                print_alert_suppression(json_array_get(marks, i));
         return CLI_OK;
 }
 
@@ -207,32 +191,23 @@ static enum cli_status print_all_checks(const json_t *view, const json_t *checks
  * monitor. */
 enum cli_status command_checks(const struct command *command, const struct arguments *a)
 {
-        json_t *status, *answer, *checks;
-        enum cli_status r;
+        json_auto_t *status = NULL, *answer = NULL;
 
         if (a->given[OPTION_TRY])
                 return command_try_check(a->value[OPTION_TRY], a->given[OPTION_JSON]);
-        r = cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &status);
+        enum cli_status r = cli_query(a->socket, "status", &status);
+        if (r == CLI_OK)
+                r = cli_query(a->socket, "checks", &answer);
         if (r != CLI_OK)
                 return r;
-        r = cli_request(a->socket, json_pack("{s:s}", "command", "checks"), CLI_QUERY_TIMEOUT_S, &answer);
-        if (r != CLI_OK) {
-                json_decref(status);
-                return r;
-        }
-        checks = json_object_get(answer, "checks");
-        if (a->given[OPTION_JSON]) {
-                json_t *groups = json_object_get(json_object_get(status, "view"), "groups");
-                if (groups)
-                        json_object_set(checks, "groups", groups);
-                json_dumpf(checks, stdout, JSON_INDENT(2));
-                putchar('\n');
-        } else {
-                r = print_all_checks(json_object_get(status, "view"), checks);
-        }
-        json_decref(status);
-        json_decref(answer);
-        return r;
+        json_t *checks = json_object_get(answer, "checks");
+        json_t *groups = json_object_get(json_object_get(status, "view"), "groups");
+        if (!a->given[OPTION_JSON])
+                return print_all_checks(status, checks);
+        if (groups)
+                json_object_set(checks, "groups", groups);
+        cli_print_json(checks, JSON_INDENT(2));
+        return CLI_OK;
 }
 
 static enum cli_status send_alert_command(const struct arguments *a, const char *command, const char *about,

@@ -1,12 +1,269 @@
-/* `haven database`: routine operations on the servers of a database group. */
-#include "tools/cli/database/database.h"
-
+/* `haven database`: routine operations on the servers of a database group. A function that returns false or
+ * NULL has already reported the failure. */
 #include "api/print.h"
+#include "api/view_json.h"
 #include "base/instant.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
+#include "config/config.h"
+#include "tools/cli/cli.h"
+#include "tools/cli/connection.h"
 
+#include <errno.h>
+#include <stdarg.h>
 #include <string.h>
+#include <time.h>
+
+struct cli_db_context {
+        const struct arguments *arguments;
+        const char *operation, *group;
+        enum cli_status status;
+        char last_printed[1024]; /* the last progress line, to avoid repeating it */
+};
+
+/* A database group, as described by the cluster status. */
+struct database_group {
+        char state[16], primary[NAME_SIZE], text[352], failed_on[256];
+        bool has_synchronous_replica;
+        size_t node_count;
+        char node[NODES_MAX][NAME_SIZE];
+};
+
+/* --- Requests and progress --- */
+
+#define POLL_INTERVAL_MS 100
+#define START_TIMEOUT    span_s(CLI_COMMAND_TIMEOUT_S)
+/* The wait for the database to start fails if its group has been neither starting nor stopping for this
+ * long. */
+#define STALL_TIMEOUT span_s(15)
+
+static void __attribute__((format(printf, 4, 0)))
+report_operation_state(struct cli_db_context *run, const char *state, const char *node, const char *format,
+                       va_list args)
+{
+        char text[768], line[sizeof(run->last_printed)];
+        bool failed = strcmp(state, "failed") == 0, running = strcmp(state, "running") == 0;
+
+        vsnprintf(text, sizeof(text), format, args);
+        text_trim_partial_utf8(text);
+        text_sanitize(text);
+        text_format(line, sizeof(line), "%s: %s", node[0] ? node : run->group, text);
+        if (running && (!text[0] || strcmp(line, run->last_printed) == 0))
+                return;
+        text_copy(run->last_printed, sizeof(run->last_printed), line);
+        if (run->arguments->given[OPTION_JSON]) {
+                json_auto_t *json =
+                        json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
+                                  run->group, "node", node[0] ? node : NULL, "state", state, "text", text);
+                /* Set "changed" in the final line of every operation except 'status'. This includes a failed
+                 * operation, which may have completed some of its steps. */
+                if (!running)
+                        json_object_set_new(json, "changed",
+                                            json_boolean(strcmp(run->operation, "status") != 0));
+                cli_print_json(json, JSON_COMPACT);
+        } else if (!failed) {
+                puts(line);
+        }
+        fflush(stdout);
+        if (failed)
+                run->status = cli_fail("%s", line);
+}
+
+/* In this function and the next two, `node` is "" for a message about the whole group. */
+__attribute__((format(printf, 3, 4))) static void cli_db_report_progress(struct cli_db_context *run,
+                                                                         const char *node, const char *format,
+                                                                         ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        report_operation_state(run, "running", node, format, args);
+        va_end(args);
+}
+
+__attribute__((format(printf, 3, 4))) static void cli_db_report_done(struct cli_db_context *run,
+                                                                     const char *node, const char *format,
+                                                                     ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        report_operation_state(run, "done", node, format, args);
+        va_end(args);
+}
+
+/* Reports a failure, and sets `run->status`. Always returns false. */
+__attribute__((format(printf, 3, 4))) static bool cli_db_fail(struct cli_db_context *run, const char *node,
+                                                              const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        report_operation_state(run, "failed", node, format, args);
+        va_end(args);
+        return false;
+}
+
+static void cli_db_poll_sleep(void)
+{
+        nanosleep(&(struct timespec){.tv_nsec = POLL_INTERVAL_MS * 1000000L}, NULL);
+}
+
+/* Sends `request` to havend, and releases it. Returns the response as a new reference, even if havend has
+ * refused the request. */
+static json_t *cli_db_request(struct cli_db_context *run, json_t *request)
+{
+        struct control_connection c;
+        json_t *answer = NULL;
+        enum cli_status status = cli_connection_open(&c, run->arguments->socket, false);
+
+        if (status != CLI_OK) {
+                json_decref(request);
+                run->status = status;
+                return NULL;
+        }
+        connection_set_timeout(&c, CLI_COMMAND_TIMEOUT_S);
+        int error = connection_send(&c, request);
+        if (!error || error == -EPIPE)
+                error = connection_receive(&c, &answer);
+        connection_close(&c);
+        if (!answer)
+                run->status = cli_report_connection_error(error, CLI_COMMAND_TIMEOUT_S);
+        return answer;
+}
+
+/* Like cli_db_request(), but reports a refusal as a failure and returns NULL. */
+static json_t *request_or_fail(struct cli_db_context *run, const char *node, json_t *request)
+{
+        json_t *answer = cli_db_request(run, request);
+        char release[VERSION_MESSAGE_SIZE];
+
+        if (!answer || json_get_bool(answer, "ok"))
+                return answer;
+        bool too_old = text_starts_with(json_get_string(answer, "error"), "unknown command") &&
+                       cli_daemon_version_differs(answer, release);
+        cli_db_fail(run, node, "%s", too_old ? release : json_get_string(answer, "error"));
+        json_decref(answer);
+        return NULL;
+}
+
+/* Sends a command for the group: "stop", "start" or "move". */
+static bool cli_db_send_group_command(struct cli_db_context *run, const char *command, const char *node)
+{
+        json_t *request =
+                json_pack("{s:s, s:s, s:s*}", "command", command, "group", run->group, "node", node);
+        json_t *answer = request_or_fail(
+                run, "", strcmp(command, "move") == 0 ? cli_add_force(run->arguments, request) : request);
+
+        json_decref(answer);
+        return answer != NULL;
+}
+
+/* Asks havend to start an operation on the database server of `node`. Returns as soon as that node has
+ * accepted the operation, without waiting for its end. The result is a new reference to a JSON description of
+ * the server's state. `duration` may be NULL. */
+static json_t *cli_db_start_operation(struct cli_db_context *run, const char *node, const char *operation,
+                                      const char *duration)
+{
+        json_t *request = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "command", "database", "group", run->group,
+                                    "node", node, "operation", operation, "for", duration);
+
+        if (run->arguments->given[OPTION_ACCEPT_LOSS])
+                json_object_set_new(request, "accept_loss", json_true());
+        json_t *answer = request_or_fail(run, node, request),
+               *server = json_incref(json_object_get(answer, "database"));
+        if (answer && !server)
+                cli_db_fail(
+                        run, node,
+                        "the response from havend does not describe the database; run 'haven version' to check whether haven and havend are of different versions");
+        json_decref(answer);
+        return server;
+}
+
+/* Starts an operation such as "restart" on the database server of `node`, and prints its progress until it
+ * has ended. */
+static bool cli_db_run_operation(struct cli_db_context *run, const char *node, const char *operation,
+                                 const char *duration)
+{
+        json_t *server = cli_db_start_operation(run, node, operation, duration);
+        long long id = json_get_integer(server, "id");
+
+        while (server && json_get_integer(server, "id") == id &&
+               json_has_string(server, "state", "running")) {
+                json_decref(server);
+                cli_db_poll_sleep();
+                server = cli_db_start_operation(run, node, "status", NULL);
+                if (json_has_string(server, "state", "running"))
+                        cli_db_report_progress(run, node, "%s", json_get_string(server, "text"));
+        }
+        if (server && json_get_integer(server, "id") != id)
+                cli_db_fail(
+                        run, node,
+                        "the operation was interrupted by another 'haven database' command, or by a restart of havend; see 'haven database status %s'",
+                        run->group);
+        else if (server && !json_has_string(server, "state", "done"))
+                cli_db_fail(run, node, "%s", json_get_string(server, "error"));
+        json_decref(server);
+        return run->status == CLI_OK;
+}
+
+static void parse_group_status(const json_t *json, struct database_group *g)
+{
+        const json_t *copy;
+        size_t i;
+
+        text_copy(g->state, sizeof(g->state), json_get_string(json, "state"));
+        text_copy(g->primary, sizeof(g->primary), json_get_string(json, "node"));
+        text_copy(g->text, sizeof(g->text), json_get_string(json, "text"));
+        text_copy(g->failed_on, sizeof(g->failed_on), json_get_string(json, "failed_on"));
+        json_array_foreach(json_object_get(json, "copies"), i, copy)
+        {
+                if (g->node_count < NODES_MAX)
+                        text_copy(g->node[g->node_count++], NAME_SIZE, json_get_string(copy, "node"));
+                g->has_synchronous_replica |= json_get_bool(copy, "counts") &&
+                                              !json_get_bool(copy, "never_promoted") &&
+                                              strcmp(json_get_string(copy, "node"), g->primary) != 0;
+        }
+}
+
+static bool cli_db_fetch_group_status(struct cli_db_context *run, struct database_group *ret_group)
+{
+        json_auto_t *answer = request_or_fail(run, "", json_pack("{s:s}", "command", "status"));
+
+        *ret_group = (struct database_group){0};
+        parse_group_status(view_json_find(json_object_get(answer, "view"), "groups", run->group), ret_group);
+        if (answer && ret_group->node_count == 0)
+                cli_db_fail(
+                        run, "",
+                        "there is no group of this name with a postgresql, mariadb or mysql section; 'haven status' lists the groups");
+        return ret_group->node_count > 0;
+}
+
+/* Waits until the group has started on a node other than `former`, which may be "". */
+static bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct database_group *g)
+{
+        instant start = instant_now(), moving = start;
+
+        while (cli_db_fetch_group_status(run, g)) {
+                bool started = strcmp(g->state, "started") == 0;
+                instant now = instant_now();
+
+                if (started && strcmp(g->primary, former) != 0)
+                        return true;
+                if (TEXT_IS_ONE_OF(g->state, "starting", "stopping")) {
+                        moving = now;
+                        cli_db_report_progress(run, "", "%s on %s", g->state, g->primary);
+                }
+                if (instant_reached(now, instant_min(instant_add(moving, STALL_TIMEOUT),
+                                                     instant_add(start, START_TIMEOUT))))
+                        return cli_db_fail(run, "", "the group is %s%s%s%s%s; see 'haven explain %s'",
+                                           started ? "still running" : g->state, g->primary[0] ? " on " : "",
+                                           g->primary, g->text[0] ? ": " : "", g->text, run->group);
+                cli_db_poll_sleep();
+        }
+        return false;
+}
 
 /* --- Rolling restart --- */
 
@@ -53,14 +310,13 @@ static bool check_server_configs(struct cli_db_context *run, struct restart_plan
                 if (!p->selected[i])
                         continue;
                 cli_db_report_progress(run, p->group.node[i], "checking the configuration");
-                json_t *server = cli_db_start_operation(run, p->group.node[i], "check", NULL);
+                json_auto_t *server = cli_db_start_operation(run, p->group.node[i], "check", NULL);
                 if (!server)
                         return false;
                 if (i == p->primary) {
                         p->primary_pid = json_get_integer(server, "pid");
-                        p->lowers_limits = json_is_true(json_object_get(server, "lowers_limits"));
+                        p->lowers_limits = json_get_bool(server, "lowers_limits");
                 }
-                json_decref(server);
         }
         return true;
 }
@@ -79,9 +335,9 @@ static long long wait_until_replica_ready(struct cli_db_context *run, const char
         long long pid = -1;
 
         while (pid == -1 && run->status == CLI_OK) {
-                json_t *server = cli_db_start_operation(run, node, "status", NULL);
+                json_auto_t *server = cli_db_start_operation(run, node, "status", NULL);
 
-                if (json_is_true(json_object_get(server, "ready")))
+                if (json_get_bool(server, "ready"))
                         pid = json_get_integer(server, "pid");
                 else if (server && instant_reached(instant_now(), end))
                         cli_db_fail(
@@ -90,7 +346,6 @@ static long long wait_until_replica_ready(struct cli_db_context *run, const char
                                 json_get_string(server, "text"), run->group);
                 else if (server)
                         cli_db_report_progress(run, node, "%s", json_get_string(server, "text"));
-                json_decref(server);
                 cli_db_poll_sleep();
         }
         return pid;
@@ -176,28 +431,26 @@ static void cli_db_restart(struct cli_db_context *run, const char *node)
 
 static json_t *fetch_server_status(struct cli_db_context *run, const char *node)
 {
-        json_t *answer = cli_db_request(run, json_pack("{s:s, s:s, s:s, s:s}", "command", "database", "group",
-                                                       run->group, "node", node, "operation", "status"));
+        json_auto_t *answer =
+                cli_db_request(run, json_pack("{s:s, s:s, s:s, s:s}", "command", "database", "group",
+                                              run->group, "node", node, "operation", "status"));
         const json_t *server = json_object_get(answer, "database");
-        bool busy = strcmp(json_get_string(server, "state"), "running") == 0;
-        json_t *line = !answer ? NULL
-                               : json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?}", "node", node, "role",
-                                           server ? json_get_string(server, "role") : "unknown", "text",
-                                           server ? json_get_string(server, "text")
-                                                  : json_get_string(answer, "error"),
-                                           "paused", json_is_true(json_object_get(server, "paused")),
-                                           "restart_pending",
-                                           json_is_true(json_object_get(server, "restart_pending")),
-                                           "operation", busy ? json_get_string(server, "operation") : NULL);
+        bool busy = json_has_string(server, "state", "running");
 
-        json_decref(answer);
-        return line;
+        return !answer ? NULL
+                       : json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?}", "node", node, "role",
+                                   server ? json_get_string(server, "role") : "unknown", "text",
+                                   server ? json_get_string(server, "text")
+                                          : json_get_string(answer, "error"),
+                                   "paused", json_get_bool(server, "paused"), "restart_pending",
+                                   json_get_bool(server, "restart_pending"), "operation",
+                                   busy ? json_get_string(server, "operation") : NULL);
 }
 
 static void print_server_status(const json_t *line)
 {
         print_text(stdout, "%s: %s", json_get_string(line, "node"), json_get_string(line, "text"));
-        if (json_is_true(json_object_get(line, "restart_pending")))
+        if (json_get_bool(line, "restart_pending"))
                 fputs(" (restart pending)", stdout);
         if (json_get_string(line, "operation")[0])
                 print_text(stdout, " (running: %s)", json_get_string(line, "operation"));
@@ -212,17 +465,15 @@ static void show_status(struct cli_db_context *run, const char *node)
         if (!cli_db_fetch_group_status(run, &g))
                 return;
         for (size_t i = 0; i < g.node_count && run->status == CLI_OK; i++) {
-                json_t *line =
+                json_auto_t *line =
                         !node || strcmp(node, g.node[i]) == 0 ? fetch_server_status(run, g.node[i]) : NULL;
 
                 any |= line != NULL;
                 if (line && run->arguments->given[OPTION_JSON]) {
-                        json_dumpf(line, stdout, JSON_COMPACT);
-                        putchar('\n');
+                        cli_print_json(line, JSON_COMPACT);
                 } else if (line) {
                         print_server_status(line);
                 }
-                json_decref(line);
         }
         if (!any && run->status == CLI_OK)
                 cli_db_fail(run, "",
@@ -257,16 +508,14 @@ static bool force_move_to_node(struct cli_db_context *run, const char *node)
         instant end = instant_add(instant_now(), ADOPT_TIMEOUT);
 
         for (;; cli_db_poll_sleep()) {
-                json_t *answer =
+                json_auto_t *answer =
                         cli_db_request(run, json_pack("{s:s, s:s, s:s, s:b}", "command", "move", "group",
                                                       run->group, "node", node, "accept_loss", 1));
-                bool chosen = json_is_true(json_object_get(answer, "ok"));
+                bool chosen = json_get_bool(answer, "ok");
 
                 if (answer && !chosen &&
-                    (strcmp(json_get_string(answer, "code"), "no-data") != 0 ||
-                     instant_reached(instant_now(), end)))
+                    (!json_has_string(answer, "code", "no-data") || instant_reached(instant_now(), end)))
                         cli_db_fail(run, node, "%s", json_get_string(answer, "error"));
-                json_decref(answer);
                 if (chosen || run->status != CLI_OK)
                         return chosen;
         }
@@ -308,24 +557,24 @@ static enum cli_status validate_pause_duration(const struct command *command, co
 }
 
 static enum cli_status check_arguments(const struct command *command, const struct arguments *a,
-                                       const struct database_subcommand *o)
+                                       const struct database_subcommand *subcommand)
 {
-        if (o->needs_node && a->count < 3)
-                return command_usage_error(command, "'%s' requires a NODE", o->name);
+        if (subcommand->needs_node && a->count < 3)
+                return command_usage_error(command, "'%s' requires a NODE", subcommand->name);
         for (int i = 1; i < a->count && i < 3; i++)
                 if (!text_is_valid_name(a->positional[i]))
                         return command_usage_error(
                                 command,
                                 "the %s argument is not a valid name; names consist of letters, digits, '.', '_' and '-'",
                                 i == 1 ? "GROUP" : "NODE");
-        if (a->given[OPTION_ACCEPT_LOSS] && !o->may_lose_data)
+        if (a->given[OPTION_ACCEPT_LOSS] && !subcommand->may_lose_data)
                 return command_usage_error(command, "--accept-loss applies only to 'rebuild' and 'adopt'");
-        if (o->run == make_node_data_authoritative && !a->given[OPTION_ACCEPT_LOSS])
+        if (subcommand->run == make_node_data_authoritative && !a->given[OPTION_ACCEPT_LOSS])
                 return command_usage_error(
                         command,
                         "'adopt' makes the data on %s the group's data, and discards any newer writes on other nodes; to confirm, add --accept-loss",
                         a->positional[2]);
-        if (a->count > 3 && o->run != pause_replica)
+        if (a->count > 3 && subcommand->run != pause_replica)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[3]);
         return a->count > 3 ? validate_pause_duration(command, a) : CLI_OK;
 }
@@ -333,16 +582,16 @@ static enum cli_status check_arguments(const struct command *command, const stru
 enum cli_status command_database(const struct command *command, const struct arguments *a)
 {
         for (size_t i = 0; i < ARRAY_SIZE(operations); i++) {
-                const struct database_subcommand *o = &operations[i];
+                const struct database_subcommand *subcommand = &operations[i];
 
-                if (strcmp(o->name, a->positional[0]) != 0)
+                if (strcmp(subcommand->name, a->positional[0]) != 0)
                         continue;
                 struct cli_db_context run = {.arguments = a,
-                                             .operation = o->name,
+                                             .operation = subcommand->name,
                                              .group = a->positional[1],
-                                             .status = check_arguments(command, a, o)};
+                                             .status = check_arguments(command, a, subcommand)};
                 if (run.status == CLI_OK)
-                        o->run(&run, a->count > 2 ? a->positional[2] : NULL);
+                        subcommand->run(&run, a->count > 2 ? a->positional[2] : NULL);
                 return run.status;
         }
         return command_usage_error(command, "unknown operation '%s'", a->positional[0]);

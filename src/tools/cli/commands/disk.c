@@ -1,11 +1,11 @@
-/* `haven disk`: formats a shared disk for use as the quorum tiebreaker (arbiter), and shows the records that
- * the nodes have written to it. The action `measure` is in disk_measure.c. */
+/* `haven disk`: formats, shows, measures and clears an arbiter disk. */
 #include "tools/cli/offline.h"
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "cluster/timing/timing.h"
 #include "net/heartbeat/key.h"
 #include "quorum/disk/device.h"
 #include "quorum/pill/format.h"
@@ -19,6 +19,176 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+/* --- Measuring a disk --- */
+
+/* `haven disk measure`: measures the latency of the shared disk that serves as the quorum tiebreaker
+ * (arbiter), and compares it with what the configured timeouts allow. */
+
+#define SAMPLES_MAX      200
+#define MEASURE_DURATION span_s(10)
+
+struct latency_samples {
+        size_t count;
+        span total_time[SAMPLES_MAX]; /* duration of one write plus a read of all nodes' records */
+        span write_time[SAMPLES_MAX];
+};
+
+static span round_down_to_ms(span s)
+{
+        return span_ms(s.us > 0 ? s.us / 1000 : 0);
+}
+
+struct disk_latency_limits cli_disk_latency_limits(const struct config *c)
+{
+        struct timing t = timing_derive(c->heartbeat, c->dead);
+        span lease = timing_arbiter_lease(&t, config_disk_lease_time(c));
+
+        /* When the other nodes stop responding, the leader waits one and a half heartbeat intervals before it
+         * renews its lease through the disk instead. The first disk operation must therefore finish within
+         * the rest of the lease. */
+        return (struct disk_latency_limits){
+                .failure_timeout = span_max(c->dead, config_disk_lease_time(c)),
+                .first_operation = round_down_to_ms(span_sub(t.lease, span_us(c->heartbeat.us * 3 / 2))),
+                .later_operation = round_down_to_ms(span_us(span_sub(lease, c->heartbeat).us / 2))};
+}
+
+/* Imitates the I/O with which a node renews its lease on the quorum tiebreaker disk: one write, followed by a
+ * read of all nodes' records. The write goes to a scratch block, so that it is safe in a running cluster.
+ * Stores the duration of the write in *ret_wrote. Returns 0 or a negative errno. */
+static int run_write_read_cycle(const struct disk_device *device, const struct disk_header *h,
+                                span *ret_wrote)
+{
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t scratch[DISK_BLOCK_SIZE], bytes[2 * DISK_RECORD_SIZE],
+                mail[DISK_MESSAGE_SIZE];
+        instant began = instant_now();
+        size_t n[2];
+        int error = disk_device_write(device, DISK_SCRATCH_OFFSET, scratch, sizeof(scratch));
+
+        *ret_wrote = span_between(began, instant_now());
+        for (uint8_t i = 0; i < h->node_count && !error; i++) {
+                error = disk_device_read_records(device, h, i, bytes, n);
+                if (!error)
+                        error = disk_device_read_message(device, i, 0, mail, n);
+        }
+        return error;
+}
+
+static int collect_samples(const struct disk_device *device, const struct disk_header *h,
+                           struct latency_samples *s)
+{
+        instant from = instant_now();
+
+        while (s->count < SAMPLES_MAX && span_between(from, instant_now()).us < MEASURE_DURATION.us) {
+                instant began = instant_now();
+                int error = run_write_read_cycle(device, h, &s->write_time[s->count]);
+                if (error)
+                        return error;
+                s->total_time[s->count++] = span_between(began, instant_now());
+        }
+        return 0;
+}
+
+static int compare_by_duration(const void *x, const void *y)
+{
+        const span *a = x, *b = y;
+
+        return (a->us > b->us) - (a->us < b->us);
+}
+
+/* Returns a percentile of a sorted sample. */
+static span get_percentile(const span *of, size_t count, size_t percent)
+{
+        size_t i = count * percent / 100;
+
+        return of[i < count ? i : count - 1];
+}
+
+static void print_latency_stats(const char *what, const span *of, size_t count)
+{
+        char median[DURATION_TEXT_SIZE], p99[DURATION_TEXT_SIZE], slowest[DURATION_TEXT_SIZE];
+
+        printf("%s: median %s, 99th percentile %s, maximum %s\n", what,
+               duration_format(of[count / 2], median), duration_format(get_percentile(of, count, 99), p99),
+               duration_format(of[count - 1], slowest));
+}
+
+/* Checks that the slowest measured write and read of the tiebreaker disk fits within the configured timeouts,
+ * and suggests a longer timeout if it does not. For the repeated operations that renew the lease, the
+ * timeouts must allow twice the measured time, as a safety margin. */
+static enum cli_status check_latency_limits(const struct config *c, span slowest)
+{
+        struct disk_latency_limits need = cli_disk_latency_limits(c);
+        char first[DURATION_TEXT_SIZE], each[DURATION_TEXT_SIZE], took[DURATION_TEXT_SIZE],
+                better[SPAN_TEXT_SIZE];
+        span twice = span_multiply(slowest, 2);
+
+        duration_format(span_ms(span_to_ms(slowest)), took);
+        printf("with the timeouts in %s, the first write and read of the arbiter disk after a node failure must take at most %s, and each later write and read at most %s\n",
+               c->path, duration_format(need.first_operation, first),
+               duration_format(need.later_operation, each));
+        if (need.first_operation.us < slowest.us)
+                return cli_fail(
+                        "the disk is too slow (its slowest write and read took %s): groups would be interrupted when a node fails; to "
+                        "increase the failure timeout, set dead = %s or more in the cluster section",
+                        took,
+                        span_format(span_ms(span_to_ms(span_add(span_us(c->heartbeat.us * 2),
+                                                                span_us(twice.us * 5 / 4)))),
+                                    better));
+        if (need.later_operation.us < twice.us)
+                return cli_fail(
+                        "the disk is too slow (its slowest write and read took %s): there is too little safety margin, because groups would stop if a disk operation took twice that long; to increase the disk timeout, set dead = %s or more in the arbiter disk section",
+                        took,
+                        span_format(span_s((twice.us * 5 / 2 + c->heartbeat.us) / 1000000 + 1), better));
+        return CLI_OK;
+}
+
+static void print_latency_json(const char *path, const struct latency_samples *s)
+{
+        json_auto_t *j =
+                json_pack("{s:s, s:I, s:I, s:I, s:I, s:I}", "device", path, "count", (json_int_t)s->count,
+                          "write_us_half", (json_int_t)s->write_time[s->count / 2].us, "half_us",
+                          (json_int_t)s->total_time[s->count / 2].us, "most_us",
+                          (json_int_t)get_percentile(s->total_time, s->count, 99).us, "slowest_us",
+                          (json_int_t)s->total_time[s->count - 1].us);
+
+        cli_print_json(j, JSON_INDENT(2));
+}
+
+static enum cli_status measure_disk_latency(const struct arguments *a, const struct config *c,
+                                            const char *path)
+{
+        static struct latency_samples s;
+        struct disk_header h;
+        char why[DISK_ERROR_SIZE];
+        struct disk_device area;
+
+        if (disk_device_open(&area, path, true, why) != 0)
+                return cli_fail("%s %s", path, why);
+        if (disk_device_verify_header(&area, c->cluster, (uint8_t)c->node_count, &h, why) != 0) {
+                disk_device_close(&area);
+                return cli_fail("%s %s", path, why);
+        }
+        int error = collect_samples(&area, &h, &s);
+        disk_device_close(&area);
+        if (error || s.count == 0)
+                return cli_fail(
+                        "cannot write and read %s: %s; check that the disk is attached and writable, and look for I/O errors with 'dmesg'",
+                        path, strerror(-error));
+        qsort(s.total_time, s.count, sizeof(s.total_time[0]), compare_by_duration);
+        qsort(s.write_time, s.count, sizeof(s.write_time[0]), compare_by_duration);
+        if (a->given[OPTION_JSON]) {
+                print_latency_json(path, &s);
+                return CLI_OK;
+        }
+        printf("%s: measured %zu operations%s\n", path, s.count,
+               area.direct
+                       ? ""
+                       : " through the page cache; that is safe only if all nodes run on this kernel (for example, as containers on one host)");
+        print_latency_stats("write", s.write_time, s.count);
+        print_latency_stats("write followed by a read of all nodes' records", s.total_time, s.count);
+        return check_latency_limits(c, s.total_time[s.count - 1]);
+}
 
 /* --- Clearing a disk --- */
 
@@ -96,19 +266,16 @@ static enum cli_status clear_poison_pills_for_node(const struct config *c, const
 
 static enum cli_status command_disk_clear(const struct arguments *a, const char *path)
 {
-        bool number = a->count == 3 && a->positional[2][strspn(a->positional[2], "0123456789")] == '\0';
-        int node = number ? atoi(a->positional[2]) : 0;
+        uint64_t node;
 
-        if (node < 1 || node > DISK_NODES_MAX)
+        if (a->count != 3 || !number_parse(a->positional[2], 1, DISK_NODES_MAX, &node))
                 return cli_fail(
                         "a node number is required: haven disk clear DEVICE NUMBER; 'haven disk show' "
                         "lists the numbers");
-        struct config *c = cli_load_config_file(a->given[OPTION_CONFIG] ? a->value[OPTION_CONFIG] : NULL);
+        auto_config struct config *c = cli_load_config_file(a->value[OPTION_CONFIG]);
         if (!c)
                 return CLI_FAILED;
-        enum cli_status status = clear_poison_pills_for_node(c, path, node);
-        config_free(c);
-        return status;
+        return clear_poison_pills_for_node(c, path, (int)node);
 }
 
 /* --- The other subcommands --- */
@@ -338,17 +505,6 @@ static enum cli_status init_disk(const struct arguments *a, const struct config 
         return status;
 }
 
-static enum cli_status run_disk_init(const struct arguments *a, const char *path)
-{
-        struct config *c = cli_load_config_file(a->given[OPTION_CONFIG] ? a->value[OPTION_CONFIG] : NULL);
-
-        if (!c)
-                return CLI_FAILED;
-        enum cli_status status = init_disk(a, c, path);
-        config_free(c);
-        return status;
-}
-
 /* --- show --- */
 
 static const char *const record_type_names[] = {[DISK_BALLOT] = "ballot", [DISK_RENEWAL] = "renewal"};
@@ -367,27 +523,29 @@ static const char *record_error_advice(enum disk_decode_result refusal)
         return "";
 }
 
-static void print_pill_reader_status(uint8_t i, const struct node_disk_records *s, time_t now)
+static void print_pill_reader_status(uint8_t i, const struct node_disk_records *records, time_t now)
 {
         char age[DURATION_TEXT_SIZE], watchdog[DURATION_TEXT_SIZE];
 
-        if (s->pill_reader_status == DISK_BLANK)
+        if (records->pill_reader_status == DISK_BLANK)
                 return;
-        if (s->pill_reader_status != DISK_OK)
+        if (records->pill_reader_status != DISK_OK)
                 printf("node %u, poison pills: %s%s\n", i + 1u,
-                       disk_decode_result_text(s->pill_reader_status),
-                       record_error_advice(s->pill_reader_status));
-        else if (s->pill_reader.taken)
+                       disk_decode_result_text(records->pill_reader_status),
+                       record_error_advice(records->pill_reader_status));
+        else if (records->pill_reader.taken)
                 printf("node %u accepted a poison pill %s ago; the node's watchdog timeout is %s\n", i + 1u,
-                       duration_format(time_since(s->pill_reader.written, now), age),
-                       duration_format(s->pill_reader.watchdog, watchdog));
+                       duration_format(time_since(records->pill_reader.written, now), age),
+                       duration_format(records->pill_reader.watchdog, watchdog));
         else
                 printf("node %u last checked this disk for poison pills %s ago; %s%s\n", i + 1u,
-                       duration_format(time_since(s->pill_reader.written, now), age),
-                       s->pill_reader.watchdog.us
+                       duration_format(time_since(records->pill_reader.written, now), age),
+                       records->pill_reader.watchdog.us
                                ? "its watchdog timeout is "
                                : "the node has no armed watchdog, so it cannot be fenced with a poison pill",
-                       s->pill_reader.watchdog.us ? duration_format(s->pill_reader.watchdog, watchdog) : "");
+                       records->pill_reader.watchdog.us
+                               ? duration_format(records->pill_reader.watchdog, watchdog)
+                               : "");
 }
 
 static void print_disk_text(const char *path, const struct disk_header *h,
@@ -419,20 +577,20 @@ static void print_disk_text(const char *path, const struct disk_header *h,
         }
 }
 
-static json_t *node_records_to_json(uint8_t i, const struct node_disk_records *s)
+static json_t *node_records_to_json(uint8_t i, const struct node_disk_records *records)
 {
-        const struct disk_record *r = &s->record;
-        json_t *j =
-                json_pack("{s:i, s:s}", "node", i + 1, "state", disk_decode_result_name(s->record_status));
+        const struct disk_record *r = &records->record;
+        json_t *j = json_pack("{s:i, s:s}", "node", i + 1, "state",
+                              disk_decode_result_name(records->record_status));
 
-        if (s->pill_reader_status == DISK_OK)
+        if (records->pill_reader_status == DISK_OK)
                 json_object_set_new(j, "pills",
                                     json_pack("{s:I, s:I, s:I, s:b}", "read",
-                                              (json_int_t)s->pill_reader.written, "count",
-                                              (json_int_t)s->pill_reader.count, "watchdog_ms",
-                                              (json_int_t)span_to_ms(s->pill_reader.watchdog), "taken",
-                                              s->pill_reader.taken != 0));
-        if (s->record_status != DISK_OK)
+                                              (json_int_t)records->pill_reader.written, "count",
+                                              (json_int_t)records->pill_reader.count, "watchdog_ms",
+                                              (json_int_t)span_to_ms(records->pill_reader.watchdog), "taken",
+                                              records->pill_reader.taken != 0));
+        if (records->record_status != DISK_OK)
                 return j;
         json_object_set_new(j, "kind", json_string(record_type_names[r->kind]));
         json_object_set_new(j, "term", json_integer(r->term));
@@ -457,8 +615,7 @@ static void print_disk_json(const char *path, const struct disk_header *h,
                 json_array_append_new(nodes, node_records_to_json(i, &slot[i]));
         j = json_pack("{s:s, s:s, s:s, s:I, s:o}", "device", path, "cluster", h->cluster, "uuid", uuid,
                       "made", (json_int_t)h->made, "nodes", nodes);
-        json_dumpf(j, stdout, JSON_INDENT(2));
-        putchar('\n');
+        cli_print_json(j, JSON_INDENT(2));
         json_decref(j);
 }
 
@@ -490,6 +647,15 @@ static enum cli_status run_disk_show(const struct arguments *a, const char *path
         return CLI_OK;
 }
 
+typedef enum cli_status disk_action_fn(const struct arguments *a, const struct config *c, const char *path);
+
+static enum cli_status run_with_config(disk_action_fn *action, const struct arguments *a, const char *path)
+{
+        auto_config struct config *c = cli_load_config_file(a->value[OPTION_CONFIG]);
+
+        return c ? action(a, c, path) : CLI_FAILED;
+}
+
 enum cli_status command_disk(const struct command *command, const struct arguments *a)
 {
         if (a->given[OPTION_JSON] && text_has_word("init clear", a->positional[0]) && !cli_result_begin())
@@ -499,11 +665,11 @@ enum cli_status command_disk(const struct command *command, const struct argumen
         if (a->count > 2)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[2]);
         if (strcmp(a->positional[0], "init") == 0)
-                return cli_result_mark_changed_if_ok(run_disk_init(a, a->positional[1]));
+                return cli_result_mark_changed_if_ok(run_with_config(init_disk, a, a->positional[1]));
         if (strcmp(a->positional[0], "show") == 0)
                 return run_disk_show(a, a->positional[1]);
         if (strcmp(a->positional[0], "measure") == 0)
-                return command_disk_measure(a, a->positional[1]);
+                return run_with_config(measure_disk_latency, a, a->positional[1]);
         return command_usage_error(command, "unknown action '%s'; use init, show, measure or clear",
                                    a->positional[0]);
 }

@@ -1,17 +1,225 @@
 /* `haven drill`: a failover test. The command runs on the active node, simulates a failure of the group
- * there, measures the outage with a test client (drill_client.h), and moves the group back. */
-#include "tools/cli/commands/drill_client.h"
-#include "tools/cli/connection.h"
+ * there, measures the outage with a test client, and moves the group back. */
+#include "tools/cli/check/obstacles.h"
 
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/instant.h"
+#include "base/json.h"
+#include "base/net/ip.h"
+#include "base/parse.h"
 #include "base/text.h"
+#include "config/parser/syntax_tree.h"
+#include "tools/cli/connection.h"
 
-#include <assert.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
+
+/* --- The test client --- */
+
+/* A test client that measures how long a service is unreachable, for `haven drill`. A separate thread opens a
+ * TCP connection every few milliseconds, and records the gaps between the responses. */
+
+#define CONNECT_INTERVAL_MS  10
+#define PENDING_CONNECTS_MAX 100 /* maximum number of pending connections: one second's worth */
+/* if the time between two responses is longer than this, the service was interrupted */
+#define OUTAGE_THRESHOLD span_ms(100)
+/* The port to probe if the service's port is unknown. The discard port is normally closed, so a refused
+ * connection shows that some node has the virtual IP. */
+#define DISCARD_PORT 9
+
+struct drill_client {
+        struct sockaddr_storage address;
+        socklen_t size;
+        bool accept_refusal; /* a refused connection also counts as a response */
+        pthread_t thread;
+        pthread_mutex_t lock; /* protects all fields below */
+        bool stop_requested;
+        instant last_response; /* time of the last response; 0 if there was none */
+        /* time of the first response after the latest interruption (see OUTAGE_THRESHOLD) */
+        instant outage_ended_at;
+        span longest_outage;
+};
+
+static void record_response(struct drill_client *c)
+{
+        instant now = instant_now();
+
+        pthread_mutex_lock(&c->lock);
+        span gap = c->last_response.us ? span_between(c->last_response, now) : SPAN_ZERO;
+        c->longest_outage = span_max(c->longest_outage, gap);
+        if (gap.us > OUTAGE_THRESHOLD.us || !c->last_response.us)
+                c->outage_ended_at = now;
+        c->last_response = now;
+        pthread_mutex_unlock(&c->lock);
+}
+
+static void handle_connect_result(struct drill_client *c, int error)
+{
+        if (error == 0 || (c->accept_refusal && error == ECONNREFUSED))
+                record_response(c);
+}
+
+/* Starts a connection attempt. Returns its descriptor while the attempt is pending, or -1 if it has already
+ * succeeded or failed. */
+static int start_connect(struct drill_client *c)
+{
+        int fd = socket(c->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+        if (fd == -1)
+                return -1;
+        int error = connect(fd, (const struct sockaddr *)&c->address, c->size) == 0 ? 0 : errno;
+        if (error == EINPROGRESS)
+                return fd;
+        /* connect() has finished at once, which means that this machine itself accepted or refused the
+         * connection. */
+        handle_connect_result(c, error);
+        close(fd);
+        return -1;
+}
+
+static void finish_connect(struct drill_client *c, int fd)
+{
+        int error = 0;
+        socklen_t size = sizeof(error);
+
+        if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0)
+                handle_connect_result(c, error);
+}
+
+static bool is_stop_requested(struct drill_client *c)
+{
+        pthread_mutex_lock(&c->lock);
+        bool ends = c->stop_requested;
+        pthread_mutex_unlock(&c->lock);
+        return ends;
+}
+
+/* The main function of the client thread. Starts a connection attempt every CONNECT_INTERVAL_MS. Pending
+ * attempts are kept in a ring buffer, so an attempt that gets no response is abandoned when its slot is
+ * reused. */
+static void *client_thread_main(void *user)
+{
+        struct drill_client *c = user;
+        struct pollfd asked[PENDING_CONNECTS_MAX];
+        int next = 0;
+
+        for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
+                asked[i] = (struct pollfd){.fd = -1, .events = POLLOUT};
+        while (!is_stop_requested(c)) {
+                instant due = instant_add(instant_now(), span_ms(CONNECT_INTERVAL_MS));
+                if (asked[next].fd != -1)
+                        close(asked[next].fd);
+                asked[next].fd = start_connect(c);
+                next = (next + 1) % PENDING_CONNECTS_MAX;
+                for (instant now = instant_now(); instant_before(now, due); now = instant_now()) {
+                        poll(asked, PENDING_CONNECTS_MAX, (int)span_to_ms(span_between(now, due)) + 1);
+                        for (int i = 0; i < PENDING_CONNECTS_MAX; i++) {
+                                if (asked[i].fd == -1 || !asked[i].revents)
+                                        continue;
+                                finish_connect(c, asked[i].fd);
+                                close(asked[i].fd);
+                                asked[i].fd = -1;
+                        }
+                }
+        }
+        for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
+                if (asked[i].fd != -1)
+                        close(asked[i].fd);
+        return NULL;
+}
+
+/* Starts a client that connects to `address` and `port`. `address` must be numeric, and must have passed
+ * cli_is_local_address(). havend may run in another network namespace than the caller, in whose network the
+ * virtual IP could belong to an unrelated host. Port 0 means that the port of the service is unknown. The
+ * client then tests only whether some node has the address, so a refused connection also counts as a
+ * response. Returns NULL if the address is invalid or the thread cannot be created. */
+static struct drill_client *drill_client_new(const char *address, int port)
+{
+        struct drill_client *c = calloc(1, sizeof(*c));
+        struct ip ip;
+
+        if (!c || ip_parse(address, &ip) != 0) {
+                free(c);
+                return NULL;
+        }
+        c->accept_refusal = port == 0;
+        c->size = ip_to_sockaddr(&ip, (uint16_t)(port ? port : DISCARD_PORT), &c->address);
+        pthread_mutex_init(&c->lock, NULL);
+        if (pthread_create(&c->thread, NULL, client_thread_main, c) != 0) {
+                free(c);
+                return NULL;
+        }
+        return c;
+}
+
+static void drill_client_free(struct drill_client *c)
+{
+        if (!c)
+                return;
+        pthread_mutex_lock(&c->lock);
+        c->stop_requested = true;
+        pthread_mutex_unlock(&c->lock);
+        pthread_join(c->thread, NULL);
+        pthread_mutex_destroy(&c->lock);
+        free(c);
+}
+
+/* Returns true if the service under test has answered at least one connection attempt since
+ * drill_client_new(). */
+static bool drill_client_has_response(struct drill_client *c)
+{
+        pthread_mutex_lock(&c->lock);
+        bool answered = c->last_response.us != 0;
+        pthread_mutex_unlock(&c->lock);
+        return answered;
+}
+
+/* Starts a new measurement by resetting the value that drill_client_longest_outage() returns. */
+static void drill_client_reset_outage(struct drill_client *c)
+{
+        pthread_mutex_lock(&c->lock);
+        c->longest_outage = SPAN_ZERO;
+        pthread_mutex_unlock(&c->lock);
+}
+
+/* Returns true if the service has been responding steadily for at least `time`, that is, with no more than
+ * 100 ms between two responses. */
+static bool drill_client_service_is_stable(struct drill_client *c, span time)
+{
+        instant now = instant_now();
+
+        pthread_mutex_lock(&c->lock);
+        bool quiet = c->last_response.us && span_between(c->last_response, now).us <= OUTAGE_THRESHOLD.us &&
+                     span_between(c->outage_ended_at, now).us >= time.us;
+        pthread_mutex_unlock(&c->lock);
+        return quiet;
+}
+
+/* Returns the longest time between two responses since drill_client_reset_outage(), including a gap that has
+ * not ended yet. */
+static span drill_client_longest_outage(struct drill_client *c)
+{
+        instant now = instant_now();
+
+        pthread_mutex_lock(&c->lock);
+        span longest = span_max(c->longest_outage,
+                                c->last_response.us ? span_between(c->last_response, now) : SPAN_ZERO);
+        pthread_mutex_unlock(&c->lock);
+        return longest;
+}
+
+/* --- The command --- */
 
 /* the service must respond within this time before the test starts */
 #define FIRST_RESPONSE_TIMEOUT span_s(2)
@@ -27,6 +235,7 @@ struct drill_context {
         const char *group;
         char from[NAME_SIZE], to[NAME_SIZE];
         struct drill_client *client;
+        uint16_t port; /* from --port, or 0 */
         span outage;
 };
 
@@ -46,22 +255,15 @@ static enum cli_status send_drill_request(const struct drill_context *d, const c
                                              CLI_QUERY_TIMEOUT_S * 2, &answer);
         if (status != CLI_OK)
                 return status;
-        const char *message = json_string_value(json_object_get(answer, "text"));
-        snprintf(text, size, "%s", message ? message : "");
+        snprintf(text, size, "%s", json_get_string(answer, "text"));
         json_decref(answer);
         return CLI_OK;
-}
-
-static void sleep_ms(int ms)
-{
-        nanosleep(&(struct timespec){.tv_nsec = ms * 1000000L}, NULL);
 }
 
 /* Starts the test client, and waits for its first response. `target` is havend's answer in the form "ADDRESS
  * PORT". */
 static enum cli_status start_test_client(struct drill_context *d, const char *target)
 {
-        const char *wanted = d->args->value[OPTION_PORT];
         instant until = instant_add(instant_now(), FIRST_RESPONSE_TIMEOUT);
         char address[64];
         int port = 0;
@@ -74,11 +276,11 @@ static enum cli_status start_test_client(struct drill_context *d, const char *ta
                         "%s is not an address of this machine; run 'haven drill' on %s, in the network "
                         "namespace of havend",
                         address, d->from);
-        if (wanted)
-                port = atoi(wanted);
+        if (d->port)
+                port = d->port;
         d->client = drill_client_new(address, port);
         while (d->client && !drill_client_has_response(d->client) && instant_before(instant_now(), until))
-                sleep_ms(20);
+                usleep(20000);
         if (d->client && drill_client_has_response(d->client))
                 return CLI_OK;
         return cli_fail(
@@ -92,24 +294,19 @@ static enum cli_status start_test_client(struct drill_context *d, const char *ta
  * test. */
 static enum cli_status find_active_node(const struct drill_context *d, char node[NAME_SIZE], bool *ret_lost)
 {
-        struct view *v = calloc(1, sizeof(*v));
-        json_t *answer;
-        enum cli_status status = cli_request(d->args->socket, json_pack("{s:s}", "command", "status"),
-                                             CLI_QUERY_TIMEOUT_S, &answer);
+        auto_free struct view *v = config_xcalloc(1, sizeof(*v));
+        json_auto_t *answer = NULL;
+        enum cli_status status = cli_query(d->args->socket, "status", &answer);
 
-        assert(v);
         node[0] = '\0';
         *ret_lost = false;
         if (status == CLI_OK && view_from_json(json_object_get(answer, "view"), v) == 0) {
                 const struct view_group *g = view_find_group(v, d->group);
                 if (g && strcmp(g->state, "started") == 0)
                         snprintf(node, NAME_SIZE, "%s", g->node);
-                *ret_lost = !g || strcmp(g->state, "failed") == 0 || strcmp(g->state, "blocked") == 0 ||
+                *ret_lost = !g || TEXT_IS_ONE_OF(g->state, "failed", "blocked") ||
                             (d->to[0] && text_has_word(g->failed_on, d->to));
         }
-        if (status == CLI_OK)
-                json_decref(answer);
-        free(v);
         return status;
 }
 
@@ -131,7 +328,7 @@ static enum cli_status wait_for_service(const struct drill_context *d, const cha
                         return CLI_OK;
                 if (node && lost)
                         return CLI_FAILED;
-                sleep_ms(50);
+                usleep(50000);
         }
         return CLI_FAILED;
 }
@@ -141,16 +338,13 @@ static enum cli_status wait_for_service(const struct drill_context *d, const cha
 static enum cli_status recover_from_failed_drill(struct drill_context *d)
 {
         char text[200], outage[DURATION_TEXT_SIZE];
-        json_t *answer;
 
         enum cli_status status = send_drill_request(d, "end", SPAN_ZERO, text, sizeof(text));
         if (status == CLI_OK)
-                status = cli_request(d->args->socket,
-                                     json_pack("{s:s, s:s}", "command", "clear", "group", d->group),
-                                     CLI_COMMAND_TIMEOUT_S, &answer);
+                status = cli_command(d->args->socket,
+                                     json_pack("{s:s, s:s}", "command", "clear", "group", d->group));
         if (status != CLI_OK)
                 return status;
-        json_decref(answer);
         if (wait_for_service(d, NULL, MOVE_TIMEOUT) != CLI_OK)
                 return cli_fail(
                         "failover test failed: %s could not take over %s, and the group is not running; see "
@@ -185,19 +379,15 @@ static enum cli_status simulate_failover(struct drill_context *d)
 static enum cli_status fail_back(struct drill_context *d)
 {
         enum cli_status status;
-        json_t *answer;
 
         drill_client_reset_outage(d->client);
         status = wait_for_service(d, d->from, AUTO_FAILBACK_WAIT);
         if (status != CLI_FAILED)
                 return status;
-        status = cli_request(
-                d->args->socket,
-                json_pack("{s:s, s:s, s:s}", "command", "move", "group", d->group, "node", d->from),
-                CLI_COMMAND_TIMEOUT_S, &answer);
+        status = cli_command(d->args->socket, json_pack("{s:s, s:s, s:s}", "command", "move", "group",
+                                                        d->group, "node", d->from));
         if (status != CLI_OK)
                 return status;
-        json_decref(answer);
         status = wait_for_service(d, d->from, MOVE_TIMEOUT);
         return status == CLI_FAILED ? cli_fail("%s did not move back to %s; see 'haven explain %s'", d->group,
                                                d->from, d->group)
@@ -211,7 +401,7 @@ enum cli_status command_drill(const struct command *command, const struct argume
         const char *port = a->value[OPTION_PORT];
         bool lost;
 
-        if (port && (strspn(port, "0123456789") != strlen(port) || atoi(port) < 1 || atoi(port) > 65535))
+        if (port && (!number_parse_u16(port, &d.port) || d.port == 0))
                 return command_usage_error(command, "--port: '%s' is not a port from 1 to 65535", port);
         enum cli_status status = send_drill_request(&d, "", SPAN_ZERO, text, sizeof(text));
         if (status == CLI_OK)

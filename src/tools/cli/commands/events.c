@@ -6,7 +6,6 @@
 #include "api/view_text.h"
 #include "base/json.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,8 +20,7 @@ static void print_event(const struct arguments *a, const json_t *json)
         struct view_event e;
 
         if (a->given[OPTION_JSON]) {
-                json_dumpf(json, stdout, JSON_COMPACT);
-                putchar('\n');
+                cli_print_json(json, JSON_COMPACT);
         } else if (view_event_from_json(json, &e) == 0) {
                 view_event_print(&e, cli_use_color(), stdout);
         }
@@ -123,7 +121,7 @@ static json_t *receive_line(struct event_reader *r, enum cli_status *ret_status)
 
 static void handle_event(struct event_reader *r, json_t *event)
 {
-        r->last_number = json_integer_value(json_object_get(event, "number"));
+        r->last_number = json_get_integer(event, "number");
         if (r->subject_filter && strcmp(json_get_string(event, "subject"), r->subject_filter) != 0)
                 return;
         if (!r->collected) {

@@ -3,13 +3,11 @@
 #include "tools/cli/connection.h"
 
 #include "api/view_json.h"
+#include "base/json.h"
 #include "tools/cli/json_result.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define POLL_INTERVAL_MS      200
@@ -44,7 +42,7 @@ static enum cli_status require_confirmation(const struct arguments *a, const cha
 static enum cli_status send_node_command(const struct command *command, const struct arguments *a, char *text,
                                          size_t size)
 {
-        json_t *answer;
+        json_auto_t *answer = NULL;
         enum cli_status status = cli_request(a->socket,
                                              json_pack("{s:s, s:s, s:s}", "command", command->name, "node",
                                                        a->positional[0], "text", cli_user_name()),
@@ -54,43 +52,21 @@ static enum cli_status send_node_command(const struct command *command, const st
                 return status;
         const char *response = json_string_value(json_object_get(answer, "text"));
         snprintf(text, size, "%s", response ? response : "done");
-        json_decref(answer);
         return CLI_OK;
-}
-
-/* Requests the cluster status, and copies to `power` the fencing state ("off", "fencing" or "") of the node
- * named on the command line. Returns false if havend does not answer. */
-static bool fetch_fence_state(const struct arguments *a, char power[16], enum cli_status *ret_status)
-{
-        json_t *answer, *node;
-        size_t i;
-
-        *ret_status =
-                cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &answer);
-        if (*ret_status != CLI_OK)
-                return false;
-        power[0] = '\0';
-        json_array_foreach(json_object_get(json_object_get(answer, "view"), "nodes"), i, node)
-        {
-                const char *name = json_string_value(json_object_get(node, "name"));
-                const char *value = json_string_value(json_object_get(node, "power"));
-                if (name && value && strcmp(name, a->positional[0]) == 0)
-                        snprintf(power, 16, "%s", value);
-        }
-        json_decref(answer);
-        return true;
 }
 
 static enum cli_status wait_for_fence_result(const struct arguments *a)
 {
-        const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};
-        enum cli_status status;
         bool begun = false;
-        char power[16];
 
         for (int waited = 0; waited < FENCE_TIMEOUT_S * 1000; waited += POLL_INTERVAL_MS) {
-                if (!fetch_fence_state(a, power, &status))
+                json_auto_t *answer = NULL;
+                enum cli_status status = cli_query(a->socket, "status", &answer);
+                if (status != CLI_OK)
                         return status;
+                const json_t *node =
+                        view_json_find(json_object_get(answer, "view"), "nodes", a->positional[0]);
+                const char *power = json_get_string(node, "power");
                 if (strcmp(power, "off") == 0) {
                         printf("%s is fenced, as confirmed by its fence device; its groups can now start on other nodes\n",
                                a->positional[0]);
@@ -105,7 +81,7 @@ static enum cli_status wait_for_fence_result(const struct arguments *a)
                                 "fencing of %s failed: the node might still be running; run 'haven events --all' to see the cause",
                                 a->positional[0]);
                 }
-                nanosleep(&pause, NULL);
+                usleep(POLL_INTERVAL_MS * 1000);
         }
         return cli_fail("fencing of %s has not finished after %d s; see 'haven events --all'",
                         a->positional[0], FENCE_TIMEOUT_S);
@@ -125,12 +101,10 @@ enum cli_status command_fence(const struct command *command, const struct argume
 
 static bool lacks_quorum(const struct arguments *a)
 {
-        json_t *answer = cli_request_quietly(a->socket, "status");
-        bool lacks = json_is_false(
-                json_object_get(json_object_get(json_object_get(answer, "view"), "quorum"), "held"));
+        json_auto_t *answer = cli_request_quietly(a->socket, "status");
 
-        json_decref(answer);
-        return lacks;
+        return json_is_false(
+                json_object_get(json_object_get(json_object_get(answer, "view"), "quorum"), "held"));
 }
 
 enum cli_status command_confirm_off(const struct command *command, const struct arguments *a)

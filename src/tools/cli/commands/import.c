@@ -1,13 +1,9 @@
 /* `haven import`: selects the converter for another product's configuration (src/tools/import), and writes
  * the result. */
 #include "tools/import/import.h"
+#include "base/text.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/json_result.h"
-#include "tools/import/heartbeat/heartbeat.h"
-#include "tools/import/keepalived/keepalived.h"
-#include "tools/import/ldirectord.h"
-#include "tools/import/mon/mon.h"
-#include "tools/import/pacemaker/pacemaker.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -82,10 +78,9 @@ enum cli_status command_import(const struct command *command, const struct argum
         struct import im;
         size_t i = 0;
 
-        while (i < sizeof(importers) / sizeof(importers[0]) &&
-               strcmp(importers[i].name, a->positional[0]) != 0)
+        while (i < ARRAY_SIZE(importers) && strcmp(importers[i].name, a->positional[0]) != 0)
                 i++;
-        if (i == sizeof(importers) / sizeof(importers[0]))
+        if (i == ARRAY_SIZE(importers))
                 return command_usage_error(
                         command,
                         "cannot import from '%s'; use keepalived, heartbeat, mon, ldirectord or pacemaker",

@@ -4,9 +4,7 @@
 #include "tools/cli/connection.h"
 #include "tools/cli/lvs_format.h"
 
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
+#include <unistd.h>
 
 /* If havend returns a cached load-balancing table that is older than STALE_AFTER_MS, the request is repeated,
  * up to RETRIES_MAX times at intervals of RETRY_INTERVAL_MS. */
@@ -24,7 +22,7 @@ static bool has_stale_ipvs_table(const json_t *lvs)
 
         json_array_foreach(json_object_get(lvs, "directors"), i, director)
         {
-                if (strcmp(json_get_string(director, "state"), "active") == 0 &&
+                if (json_has_string(director, "state", "active") &&
                     json_get_integer(director, "read_ms_ago") > STALE_AFTER_MS)
                         return true;
         }
@@ -33,16 +31,13 @@ static bool has_stale_ipvs_table(const json_t *lvs)
 
 static enum cli_status fetch_fresh_ipvs_tables(const char *socket, const char *command, json_t **ret_answer)
 {
-        const struct timespec pause = {.tv_nsec = RETRY_INTERVAL_MS * 1000000L};
-
         for (int i = 0;; i++) {
-                enum cli_status status = cli_request(socket, json_pack("{s:s}", "command", command),
-                                                     CLI_QUERY_TIMEOUT_S, ret_answer);
+                enum cli_status status = cli_query(socket, command, ret_answer);
                 if (status != CLI_OK || i == RETRIES_MAX ||
                     !has_stale_ipvs_table(json_object_get(*ret_answer, "lvs")))
                         return status;
                 json_decref(*ret_answer);
-                nanosleep(&pause, NULL);
+                usleep(RETRY_INTERVAL_MS * 1000);
         }
 }
 
@@ -56,8 +51,7 @@ enum cli_status command_lvs(const struct command *command, const struct argument
                 return status;
         lvs = json_object_get(answer, "lvs");
         if (a->given[OPTION_JSON]) {
-                json_dumpf(lvs, stdout, JSON_INDENT(2) | JSON_ENCODE_ANY);
-                putchar('\n');
+                cli_print_json(lvs, JSON_INDENT(2) | JSON_ENCODE_ANY);
         } else {
                 lvs_print(lvs, stdout);
                 if (!lvs_has_directors(lvs))
@@ -69,7 +63,7 @@ enum cli_status command_lvs(const struct command *command, const struct argument
 
 enum cli_status command_drain(const struct command *command, const struct arguments *a)
 {
-        json_t *answer;
+        json_auto_t *answer = NULL;
         enum cli_status status = cli_request(
                 a->socket, json_pack("{s:s, s:s}", "command", command->name, "server", a->positional[0]),
                 CLI_QUERY_TIMEOUT_S, &answer);
@@ -77,6 +71,5 @@ enum cli_status command_drain(const struct command *command, const struct argume
         if (status != CLI_OK)
                 return status;
         puts(json_get_string(answer, "text"));
-        json_decref(answer);
         return CLI_OK;
 }

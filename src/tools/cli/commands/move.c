@@ -3,12 +3,13 @@
 #include "tools/cli/connection.h"
 
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/instant.h"
+#include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/cli/goal.h"
 
-#include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define MOVE_TIMEOUT_S 600 /* timeout for the whole move; services may take minutes to stop and to start */
@@ -36,21 +37,6 @@ struct move_progress {
         char last_printed[PROGRESS_LINE_SIZE]; /* the progress line that was printed last */
 };
 
-static struct view *parse_status(const json_t *answer, enum cli_status *ret_status)
-{
-        struct view *v = calloc(1, sizeof(*v));
-
-        assert(v);
-        *ret_status = CLI_OK;
-        if (view_from_json(json_object_get(answer, "view"), v) == 0)
-                return v;
-        *ret_status =
-                cli_fail("the response from havend contains no status; run 'haven version' to check whether "
-                         "haven and havend are of different versions");
-        free(v);
-        return NULL;
-}
-
 /* Waits for the next status from havend, which sends one immediately, on every change, and every second. The
  * caller frees the result. Returns NULL on failure, and sets *ret_status. */
 static struct view *receive_status(struct control_connection *c, enum cli_status *ret_status)
@@ -66,11 +52,10 @@ static struct view *receive_status(struct control_connection *c, enum cli_status
                 }
         }
         const char *refusal = json_string_value(json_object_get(line, "error"));
-        struct view *v = NULL;
+        struct view *v = refusal ? NULL : cli_decode_status(line);
         if (refusal)
-                *ret_status = cli_fail("%s", refusal);
-        else
-                v = parse_status(line, ret_status);
+                cli_fail("%s", refusal);
+        *ret_status = v ? CLI_OK : CLI_FAILED;
         json_decref(line);
         return v;
 }
@@ -89,7 +74,7 @@ static bool is_started(const struct view_group *g)
 
 static bool is_group_settled(const struct view_group *g)
 {
-        return strcmp(g->state, "starting") != 0 && strcmp(g->state, "stopping") != 0;
+        return !TEXT_IS_ONE_OF(g->state, "starting", "stopping");
 }
 
 /* Prints the group's state and what the group is waiting for. `last_line` holds the line that was printed
@@ -180,7 +165,7 @@ static bool is_move_finished(const struct view *v, const struct move_request *mo
  * once, when the group has been neither starting nor stopping for STALL_TIMEOUT_MS. */
 static void explain_delay(const struct arguments *a, const struct move_request *move, struct move_progress *p)
 {
-        json_t *answer;
+        json_auto_t *answer = NULL;
 
         if (p->delay_explained ||
             span_to_ms(span_between(p->last_transition, instant_now())) <= STALL_TIMEOUT_MS)
@@ -189,10 +174,8 @@ static void explain_delay(const struct arguments *a, const struct move_request *
         if (cli_request(a->socket, json_pack("{s:s, s:s}", "command", "explain", "group", move->group),
                         CLI_QUERY_TIMEOUT_S, &answer) != CLI_OK)
                 return;
-        const char *text = json_string_value(json_object_get(answer, "text"));
-        printf("%s has not started to move yet:\n%s\n", move->group, text ? text : "");
+        printf("%s has not started to move yet:\n%s\n", move->group, json_get_string(answer, "text"));
         fflush(stdout);
-        json_decref(answer);
 }
 
 static enum cli_status wait_for_move(const struct arguments *a, const struct move_request *move)
@@ -209,11 +192,10 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
         /* Subscribe to status updates. A send error is ignored here, because the next read reports it. */
         connection_send(&c, json_pack("{s:s}", "command", "watch"));
         while (!over) {
-                struct view *v = receive_status(&c, &status);
+                auto_free struct view *v = receive_status(&c, &status);
                 over = !v || is_move_finished(v, move, &p, &status);
                 if (!over)
                         explain_delay(a, move, &p);
-                free(v);
         }
         connection_close(&c);
         if (p.failed_on_target && p.will_return)
@@ -225,19 +207,16 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
  * when the group has reached another node. */
 static enum cli_status record_current_owner(const struct arguments *a, struct move_request *move)
 {
-        json_t *answer;
-        enum cli_status status =
-                cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &answer);
-        struct view *v = status == CLI_OK ? parse_status(answer, &status) : NULL;
+        json_auto_t *answer = NULL;
+        enum cli_status status = cli_query(a->socket, "status", &answer);
+        auto_free struct view *v = status == CLI_OK ? cli_decode_status(answer) : NULL;
         const struct view_group *g = v ? view_find_group(v, move->group) : NULL;
 
         if (g)
                 snprintf(move->original_node, sizeof(move->original_node), "%s", g->node);
         if (g && is_started(g))
                 service_watch_add(&move->watch, g, false);
-        json_decref(answer);
-        free(v);
-        return status;
+        return status == CLI_OK && !v ? CLI_FAILED : status;
 }
 
 enum cli_status command_move(const struct command *command, const struct arguments *a)
@@ -264,9 +243,8 @@ enum cli_status command_move(const struct command *command, const struct argumen
         status = cli_request(a->socket, cli_add_force(a, request), CLI_COMMAND_TIMEOUT_S, &answer);
         if (status != CLI_OK)
                 return status;
-        const char *text = json_string_value(json_object_get(answer, "text"));
-        if (a->given[OPTION_NO_WAIT] && text && *text)
-                printf("%s\n", text);
+        if (a->given[OPTION_NO_WAIT] && json_get_string(answer, "text")[0])
+                puts(json_get_string(answer, "text"));
         json_decref(answer);
         return a->given[OPTION_NO_WAIT] ? CLI_OK : wait_for_move(a, &move);
 }

@@ -3,7 +3,9 @@
 #include "tools/cli/failure_simulation.h"
 #include "tools/cli/offline.h"
 
+#include "base/cleanup.h"
 #include "config/cluster_settings.h"
+#include "config/parser/syntax_tree.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -265,35 +267,28 @@ static void simulate_and_report(struct failure_simulation_report *r, const struc
                 print_summary(r);
                 return;
         }
-        json_t *all =
+        json_auto_t *all =
                 json_pack("{s:o, s:b, s:b, s:o}", "cases", r->cases, "survives_one",
                           !r->baseline_outages && !r->single_failure_outages, "survives_two",
                           !r->baseline_outages && !r->single_failure_outages && !r->double_failure_outages,
                           "data", data);
         assert(all);
-        json_dumpf(all, stdout, JSON_INDENT(1));
-        putchar('\n');
-        json_decref(all);
+        cli_print_json(all, JSON_INDENT(1));
 }
 
 enum cli_status command_prove(const struct command *command, const struct arguments *a)
 {
-        struct config *c = cli_load_config(a);
-        struct cluster_settings *s = calloc(1, sizeof(*s));
+        auto_config struct config *c = cli_load_config(a);
+        auto_free struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
         struct failure_simulation_report r = {.settings = s, .config = c};
 
-        assert(s);
-        if (!c) {
-                free(s);
+        if (!c)
                 return CLI_FAILED;
-        }
         config_to_cluster_settings(c, s);
         /* Tell the simulation whether there is an arbiter (quorum tiebreaker). There is none if the number of
          * nodes is odd, or if `arbiter majority` is set, which counts only the nodes' votes. */
         s->arbiter = c->node_count % 2 || c->arbiter.type == ARBITER_MAJORITY ? CLUSTER_ARBITER_ABSENT
                                                                               : CLUSTER_ARBITER_WEAK;
         simulate_and_report(&r, c, a->given[OPTION_JSON]);
-        config_free(c);
-        free(s);
         return r.baseline_outages || r.single_failure_outages ? CLI_FAILED : CLI_OK;
 }

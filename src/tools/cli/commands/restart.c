@@ -4,11 +4,12 @@
 
 #include "api/view.h"
 #include "base/instant.h"
+#include "base/json.h"
 #include "state/daemon_status.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
 
 /* seconds to wait for havend to respond again; generous, because a restart takes well under a second */
 #define RESTART_TIMEOUT_S 10
@@ -33,10 +34,10 @@ static json_int_t fetch_core_generation(const char *socket, json_int_t *ret_boot
         size_t i;
         json_array_foreach(nodes, i, node)
         {
-                if (!json_is_true(json_object_get(node, "self")))
+                if (!json_get_bool(node, "self"))
                         continue;
                 const char *boot = json_string_value(json_object_get(node, "boot"));
-                core = json_integer_value(json_object_get(node, "core"));
+                core = json_get_integer(node, "core");
                 *ret_boot = boot ? (json_int_t)strtoull(boot, NULL, 16) : 0;
         }
         json_decref(answer);
@@ -45,18 +46,14 @@ static json_int_t fetch_core_generation(const char *socket, json_int_t *ret_boot
 
 static enum cli_status restart_havend(const struct command *command, const struct arguments *a)
 {
-        const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};
         json_int_t boot = 0, boot_after = 0, core, before = fetch_core_generation(a->socket, &boot);
-        json_t *answer;
 
-        enum cli_status status = cli_request(a->socket, json_pack("{s:s}", "command", command->name),
-                                             CLI_COMMAND_TIMEOUT_S, &answer);
+        enum cli_status status = cli_command(a->socket, json_pack("{s:s}", "command", command->name));
         if (status != CLI_OK)
                 return status;
-        json_decref(answer);
         instant end = instant_add(instant_now(), span_s(RESTART_TIMEOUT_S));
         do {
-                nanosleep(&pause, NULL);
+                usleep(POLL_INTERVAL_MS * 1000);
                 core = fetch_core_generation(a->socket, &boot_after);
                 if (core != -1 && (core != before || boot_after != boot)) {
                         printf("havend was restarted; no group has moved\n");
@@ -80,15 +77,11 @@ enum cli_status command_restart(const struct command *command, const struct argu
  * command has failed. */
 enum cli_status command_detach(const struct command *command, const struct arguments *a)
 {
-        const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};
         json_int_t boot = 0, boot_after = 0, before = fetch_core_generation(a->socket, &boot);
-        json_t *answer;
 
-        enum cli_status status = cli_request(a->socket, json_pack("{s:s}", "command", command->name),
-                                             CLI_COMMAND_TIMEOUT_S, &answer);
+        enum cli_status status = cli_command(a->socket, json_pack("{s:s}", "command", command->name));
         if (status != CLI_OK)
                 return status;
-        json_decref(answer);
         instant end = instant_add(instant_now(), span_s(EXIT_TIMEOUT_S));
         while (!havend_is_detached(a->socket)) {
                 json_int_t core = fetch_core_generation(a->socket, &boot_after);
@@ -98,7 +91,7 @@ enum cli_status command_detach(const struct command *command, const struct argum
                 if (instant_reached(instant_now(), end))
                         return cli_fail(
                                 "cannot confirm that the node is detached; see the system log ('journalctl -u havend')");
-                nanosleep(&pause, NULL);
+                usleep(POLL_INTERVAL_MS * 1000);
         }
         printf("havend has exited; the groups on this node keep running without monitoring or failover until you start havend again\n");
         return CLI_OK;

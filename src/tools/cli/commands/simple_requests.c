@@ -4,6 +4,7 @@
 
 #include "base/instant.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/cli/goal.h"
 #include "tools/cli/json_result.h"
@@ -14,7 +15,7 @@
 /* Sends a request, and prints the text of havend's response. Consumes `request`. */
 static enum cli_status send_command(const struct arguments *a, json_t *request)
 {
-        json_t *answer;
+        json_auto_t *answer = NULL;
         enum cli_status status = cli_request(a->socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
 
         if (status != CLI_OK)
@@ -22,7 +23,6 @@ static enum cli_status send_command(const struct arguments *a, json_t *request)
         const char *text = json_string_value(json_object_get(answer, "text"));
         if (text && *text)
                 printf("%s\n", text);
-        json_decref(answer);
         return CLI_OK;
 }
 
@@ -38,7 +38,7 @@ static void print_command_accepted(const struct arguments *a, struct goal *goal,
                         goal_check_once(goal, a->socket, missing) == GOAL_REACHED;
 
         cli_result_set("finished", json_boolean(finished));
-        if ((terminal || cli_result_is_capturing()) && !finished && strncmp(text, "done", 4) == 0)
+        if ((terminal || cli_result_is_capturing()) && !finished && text_starts_with(text, "done"))
                 printf("accepted, but not finished yet (add --wait to wait for the result)%s\n", text + 4);
         else if (*text)
                 printf("%s\n", text);
@@ -47,12 +47,9 @@ static void print_command_accepted(const struct arguments *a, struct goal *goal,
 /* Brings the node online again, because one of its groups has not come up elsewhere. */
 static void undo_standby(const struct arguments *a, const struct goal *goal)
 {
-        json_t *answer;
-
-        if (cli_request(a->socket, json_pack("{s:s, s:s}", "command", "online", "node", goal->node),
-                        CLI_COMMAND_TIMEOUT_S, &answer) != CLI_OK)
+        if (cli_command(a->socket, json_pack("{s:s, s:s}", "command", "online", "node", goal->node)) !=
+            CLI_OK)
                 return;
-        json_decref(answer);
         cli_result_set("undone", json_true());
         (void)cli_fail("the standby was undone, and %s is online again", goal->node);
         goal_wait_for_return(&goal->watch, a->socket);
@@ -65,7 +62,7 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
 {
         bool waits = a->given[OPTION_WAIT_UNTIL_DONE] || a->given[OPTION_TIMEOUT];
         char unused[GOAL_TEXT_SIZE];
-        json_t *answer;
+        json_auto_t *answer = NULL;
         span timeout;
         enum cli_status status = goal_parse_timeout(command, a, &timeout);
 
@@ -85,9 +82,8 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
         bool changed = !json_is_false(json_object_get(answer, "changed"));
         if (!waits)
                 print_command_accepted(a, goal, text);
-        else if (strncmp(text, "done; ", 6) == 0)
+        else if (text_starts_with(text, "done; "))
                 printf("%s\n", text + 6);
-        json_decref(answer);
         if (!waits)
                 return CLI_OK;
         status = goal_wait(goal, a->socket, timeout);
@@ -215,7 +211,7 @@ static int count_maintenance_target_args(const char *first)
 {
         if (strcmp(first, "resource") == 0)
                 return 3;
-        return strcmp(first, "group") == 0 || strcmp(first, "node") == 0 ? 2 : 0;
+        return TEXT_IS_ONE_OF(first, "group", "node") ? 2 : 0;
 }
 
 enum cli_status command_maintenance(const struct command *command, const struct arguments *a)
@@ -252,9 +248,8 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         r = add_request_member(r, "text", join_remaining_args(a, text, words, sizeof(words)));
         /* Older releases of havend reject the member "who" (the operator's name). Those releases also omit
          * "version" from their status, so send "who" only if "version" is present. */
-        json_t *answer = cli_request_quietly(a->socket, "status");
+        json_auto_t *answer = cli_request_quietly(a->socket, "status");
         r = add_request_member(r, "who", json_object_get(answer, "version") ? cli_user_name() : NULL);
-        json_decref(answer);
         return send_command(a, r);
 }
 

@@ -1,31 +1,23 @@
-/* `haven status`: prints the status of the cluster, or that of the witness (quorum tiebreaker server) if this
- * machine is one. */
+/* `haven status`, `haven health` and `haven version`: print the status that havend or a witness reports. */
 #include "tools/cli/connection.h"
 
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/json.h"
+#include "base/revision.h"
+#include "base/text.h"
+#include "config/parser/syntax_tree.h"
+#include "tools/cli/json_result.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <unistd.h>
+
+/* --- haven status --- */
 
 typedef void print_fn(const struct view *v, bool colour, FILE *to);
-
-static enum cli_status decode_and_print_status(const json_t *json, print_fn *print)
-{
-        struct view *v = calloc(1, sizeof(*v));
-
-        assert(v);
-        int error = view_from_json(json, v);
-        if (!error)
-                print(v, cli_use_color(), stdout);
-        free(v);
-        return error ? cli_fail(
-                               "the response from havend contains no status; run 'haven version' to check whether "
-                               "haven and havend are of different versions")
-                     : CLI_OK;
-}
 
 /* Prints the prefix `before` and the value of the JSON member `name`. Prints nothing if the member is empty
  * or missing. */
@@ -47,19 +39,18 @@ static void print_witness_status(const json_t *witness)
         const json_t *c;
 
         print_field(witness, "self", "witness on ");
-        printf(", port %d\n", (int)json_integer_value(json_object_get(witness, "port")));
+        printf(", port %d\n", (int)json_get_integer(witness, "port"));
         json_array_foreach(clusters, i, c)
         {
-                json_int_t silent = json_integer_value(json_object_get(c, "silent_us"));
+                json_int_t silent = json_get_integer(c, "silent_us");
                 print_field(c, "name", "  ");
                 print_field(c, "state", ": ");
-                printf(", term %d", (int)json_integer_value(json_object_get(c, "term")));
+                printf(", term %d", (int)json_get_integer(c, "term"));
                 print_field(c, "document", ", cluster state version ");
                 if (silent < 0)
                         printf(", no requests yet");
                 else
-                        printf(", %lld requests, last %s ago",
-                               (long long)json_integer_value(json_object_get(c, "asked")),
+                        printf(", %lld requests, last %s ago", (long long)json_get_integer(c, "asked"),
                                duration_format(span_us(silent), age));
                 print_field(c, "text", "\n      ");
                 putchar('\n');
@@ -68,7 +59,7 @@ static void print_witness_status(const json_t *witness)
         json_array_foreach(refused, i, c)
         {
                 print_field(c, "reason", "  rejected: ");
-                printf(", %lld packets", (long long)json_integer_value(json_object_get(c, "count")));
+                printf(", %lld packets", (long long)json_get_integer(c, "count"));
                 print_field(c, "last_from", ", last from ");
                 putchar('\n');
         }
@@ -76,31 +67,27 @@ static void print_witness_status(const json_t *witness)
 
 static enum cli_status fetch_and_print_status(const struct arguments *a, print_fn *print)
 {
-        json_t *answer;
-        enum cli_status status =
-                cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &answer);
+        json_auto_t *answer = NULL;
+        char release[VERSION_MESSAGE_SIZE];
+        enum cli_status status = cli_query(a->socket, "status", &answer);
 
         if (status != CLI_OK)
                 return status;
-        const json_t *view = json_object_get(answer, "view");
         const json_t *witness = json_object_get(answer, "witness");
-        if (witness && !a->given[OPTION_JSON]) {
-                print_witness_status(witness);
-                json_decref(answer);
-                return CLI_OK;
-        }
-        view = witness ? witness : view;
         if (a->given[OPTION_JSON]) {
-                json_dumpf(view, stdout, JSON_INDENT(2) | JSON_ENCODE_ANY);
-                putchar('\n');
+                cli_print_json(witness ? witness : json_object_get(answer, "view"),
+                               JSON_INDENT(2) | JSON_ENCODE_ANY);
+        } else if (witness) {
+                print_witness_status(witness);
         } else {
-                char release[VERSION_MESSAGE_SIZE];
-                status = decode_and_print_status(view, print);
-                if (status == CLI_OK && cli_daemon_version_differs(answer, release))
+                auto_free struct view *v = cli_decode_status(answer);
+                if (!v)
+                        return CLI_FAILED;
+                print(v, cli_use_color(), stdout);
+                if (cli_daemon_version_differs(answer, release))
                         printf("\n%s\n", release);
         }
-        json_decref(answer);
-        return status;
+        return CLI_OK;
 }
 
 enum cli_status command_status(const struct command *command, const struct arguments *a)
@@ -111,4 +98,133 @@ enum cli_status command_status(const struct command *command, const struct argum
         return fetch_and_print_status(a, a->given[OPTION_LINKS]     ? view_print_links
                                          : a->given[OPTION_VERBOSE] ? view_print_verbose_status
                                                                     : view_print_status);
+}
+
+/* --- haven health --- */
+
+/* `haven health`: prints the cluster's list of problems, and reports the overall health in its exit status,
+ * as a Nagios plugin does. */
+
+#define TIMEOUT_DEFAULT  span_s(8) /* shorter than the 10 s after which Nagios's NRPE terminates a plugin */
+#define POLL_INTERVAL_US 250000
+
+/* Reads the status from havend's response into `v`. Returns NULL on success, or the reason why the response
+ * has no list of problems. */
+static const char *parse_health_response(const json_t *answer, struct view *v)
+{
+        if (json_object_get(answer, "witness"))
+                return "this havend is a witness and does not track cluster problems; run 'haven health' on a cluster node";
+        if (view_from_json(json_object_get(answer, "view"), v) != 0)
+                return "the response from havend contains no status";
+        if (!v->health[0])
+                return "the running havend is too old to list problems; run 'haven restart' to switch to the "
+                       "installed version";
+        return NULL;
+}
+
+/* Fetches the status from havend into `v`. While the health is unknown, because some checks have no result
+ * yet, asks again for up to `timeout`. Returns NULL on success, or the reason why there is no result. */
+static const char *fetch_health(const char *socket, span timeout, struct view *v)
+{
+        instant deadline = instant_add(instant_now(), timeout);
+
+        for (int timeout_s = CLI_QUERY_TIMEOUT_S;;) {
+                json_auto_t *answer = NULL;
+                enum cli_status status =
+                        cli_request(socket, json_pack("{s:s}", "command", "status"), timeout_s, &answer);
+                if (status != CLI_OK)
+                        return status == CLI_NO_DAEMON ? "havend is not running on this node"
+                                                       : "cannot get the status from havend";
+                const char *error = parse_health_response(answer, v);
+                span left = span_between(instant_now(), deadline);
+                if (error || view_get_health(v) != HEALTH_UNKNOWN || left.us <= 0)
+                        return error;
+                usleep(POLL_INTERVAL_US);
+                timeout_s = (int)(span_min(left, span_s(CLI_QUERY_TIMEOUT_S - 1)).us / 1000000) + 1;
+        }
+}
+
+static void print_health_json(const struct view *v, const char *error)
+{
+        json_auto_t *json = json_object();
+
+        assert(json);
+        view_problems_to_json(v, json);
+        if (error)
+                json_object_set_new(json, "error", json_string(error));
+        cli_print_json(json, JSON_INDENT(2));
+}
+
+/* Prints the problems for a monitoring system. Nagios treats everything after a vertical bar as performance
+ * data, so each bar is replaced by a broken bar. */
+static void print_nagios_output(const struct view *v)
+{
+        char *text = NULL;
+        size_t size;
+        FILE *to = config_xopen_memstream(&text, &size);
+
+        view_print_health(v, instant_wall_clock_us(), false, to);
+        fclose(to);
+        for (const char *c = text; *c; c++) {
+                if (*c == '|')
+                        fputs("\u00a6", stdout);
+                else
+                        putchar(*c);
+        }
+        free(text);
+}
+
+enum cli_status command_health(const struct command *command, const struct arguments *a)
+{
+        span timeout = TIMEOUT_DEFAULT;
+
+        if (a->given[OPTION_TIMEOUT] && span_parse(a->value[OPTION_TIMEOUT], &timeout) != 0)
+                return command_usage_error(command,
+                                           "--timeout: '%s' is not a valid duration; write it like 30s or 2m",
+                                           a->value[OPTION_TIMEOUT]);
+        auto_free struct view *v = config_xcalloc(1, sizeof(*v));
+        const char *error = fetch_health(a->socket, timeout, v);
+        if (error) {
+                text_copy(v->health, sizeof(v->health), "unknown");
+                v->problem_count = v->problems_omitted = 0;
+        }
+        if (a->given[OPTION_JSON])
+                print_health_json(v, error);
+        else if (error)
+                printf("HAVEN UNKNOWN - %s\n", error);
+        else if (isatty(STDOUT_FILENO))
+                view_print_health(v, instant_wall_clock_us(), cli_use_color(), stdout);
+        else
+                print_nagios_output(v);
+        enum view_health health = view_get_health(v);
+        return cli_flush() == CLI_OK ? (enum cli_status)health : CLI_HEALTH_UNKNOWN;
+}
+
+/* --- haven version --- */
+
+static void print_version(const char *program, const char *version, const char *revision)
+{
+        cli_result_set(program,
+                       json_pack("{s:s, s:s}", "version", version, "revision", revision ? revision : ""));
+        if (revision && *revision)
+                printf("%s %s (revision %s)\n", program, version, revision);
+        else
+                printf("%s %s\n", program, version);
+}
+
+enum cli_status command_version(const struct command *command, const struct arguments *a)
+{
+        json_auto_t *answer = cli_request_quietly(a->socket, "status");
+        const char *runs = json_string_value(json_object_get(answer, "version"));
+        char release[VERSION_MESSAGE_SIZE];
+
+        (void)command;
+        print_version("haven", HAVEN_VERSION, HAVEN_REVISION);
+        if (runs)
+                print_version(
+                        "havend", runs,
+                        json_string_value(json_object_get(json_object_get(answer, "view"), "revision")));
+        if (answer && cli_daemon_version_differs(answer, release))
+                printf("%s\n", release);
+        return CLI_OK;
 }

@@ -220,8 +220,7 @@ static enum cli_status handle_status_updates(struct watch_session *w)
                         w->has_status = true;
                         send_lvs_request(w);
                         if (w->json) {
-                                json_dumpf(json_object_get(line, "view"), stdout, JSON_COMPACT);
-                                putchar('\n');
+                                cli_print_json(json_object_get(line, "view"), JSON_COMPACT);
                                 fflush(stdout);
                         } else if (!w->full_screen) {
                                 print_changes(w);

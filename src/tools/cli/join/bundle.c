@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* Format of a bundle: version u8, flags u8, `cluster`, `inviter` and `node` as strings, the key as a file,
  * the number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.

@@ -71,13 +71,14 @@ static bool derive_session_keys(const uint8_t word[static KEY_LEN], const uint8_
 
 void join_handshake_start(const char *word, struct join_handshake *ret_asking)
 {
-        struct join_handshake *a = ret_asking;
+        struct join_handshake *handshake = ret_asking;
 
-        derive_token_key(word, a->token_key);
-        randombytes_buf(a->secret, KEY_LEN);
-        memcpy(a->hello, magic, MAGIC_LEN);
-        crypto_scalarmult_base(a->hello + MAGIC_LEN, a->secret);
-        hash_handshake(a->token_key, 'H', a->hello, NULL, NULL, a->hello + MAGIC_LEN + KEY_LEN, HASH_LEN);
+        derive_token_key(word, handshake->token_key);
+        randombytes_buf(handshake->secret, KEY_LEN);
+        memcpy(handshake->hello, magic, MAGIC_LEN);
+        crypto_scalarmult_base(handshake->hello + MAGIC_LEN, handshake->secret);
+        hash_handshake(handshake->token_key, 'H', handshake->hello, NULL, NULL,
+                       handshake->hello + MAGIC_LEN + KEY_LEN, HASH_LEN);
 }
 
 bool join_handshake_respond(const char *word, const uint8_t hello[static JOIN_HELLO_SIZE],
@@ -99,13 +100,15 @@ bool join_handshake_respond(const char *word, const uint8_t hello[static JOIN_HE
         return good;
 }
 
-bool join_handshake_finish(struct join_handshake *a, const uint8_t answer[static JOIN_ANSWER_SIZE],
+bool join_handshake_finish(struct join_handshake *handshake, const uint8_t answer[static JOIN_ANSWER_SIZE],
                            struct join_keys *ret_keys)
 {
-        bool good = verify_handshake_hash(a->token_key, 'A', a->hello, answer, answer + KEY_LEN) &&
-                    derive_session_keys(a->token_key, a->secret, true, a->hello, answer, ret_keys);
+        bool good = verify_handshake_hash(handshake->token_key, 'A', handshake->hello, answer,
+                                          answer + KEY_LEN) &&
+                    derive_session_keys(handshake->token_key, handshake->secret, true, handshake->hello,
+                                        answer, ret_keys);
 
-        sodium_memzero(a, sizeof(*a));
+        sodium_memzero(handshake, sizeof(*handshake));
         return good;
 }
 

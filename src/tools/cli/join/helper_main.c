@@ -6,7 +6,6 @@
 #include "base/net/ip.h"
 #include "base/net/vrf.h"
 #include "base/system/privilege.h"
-#include "base/text.h"
 #include "tools/cli/join/crypto.h"
 #include "tools/cli/join/ipc.h"
 
@@ -92,9 +91,7 @@ static int join_receive_encrypted(int fd, struct join_keys *keys, size_t max_siz
 #define HANDSHAKE_TIMEOUT      span_s(20)
 #define RECEIVE_BUNDLE_TIMEOUT span_s(90)
 
-static int report_failure(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
-static int report_failure(const char *format, ...)
+__attribute__((format(printf, 1, 2))) static int report_failure(const char *format, ...)
 {
         char text[1024];
         va_list args;

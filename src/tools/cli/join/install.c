@@ -1,6 +1,7 @@
 /* Installs the files that `haven join` has received, with backups that allow a rollback. */
 #include "tools/cli/join/install.h"
 
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
 
@@ -21,20 +22,20 @@ static bool path_exists(const char *path)
 
 /* Renames the file to PATH.before-join, or to PATH.before-join.N with the first free number if that name is
  * taken. */
-static int rename_to_backup(struct join_undo_entry *p)
+static int rename_to_backup(struct join_undo_entry *entry)
 {
         char backup[PATH_SIZE];
 
         for (int i = 1; i < 1000; i++) {
-                int n = i == 1 ? snprintf(backup, sizeof(backup), "%s.before-join", p->path)
-                               : snprintf(backup, sizeof(backup), "%s.before-join.%d", p->path, i);
+                int n = i == 1 ? snprintf(backup, sizeof(backup), "%s.before-join", entry->path)
+                               : snprintf(backup, sizeof(backup), "%s.before-join.%d", entry->path, i);
                 if (n >= (int)sizeof(backup))
                         return -ENAMETOOLONG;
                 if (path_exists(backup))
                         continue;
-                if (rename(p->path, backup) == -1)
+                if (rename(entry->path, backup) == -1)
                         return -errno;
-                text_copy(p->backup_path, sizeof(p->backup_path), backup);
+                text_copy(entry->backup_path, sizeof(entry->backup_path), backup);
                 return 0;
         }
         return -EEXIST;
@@ -48,14 +49,14 @@ static struct join_undo_entry *next_undo_entry(struct join_undo_log *undo, const
         return text_copy(here->path, sizeof(here->path), path) ? here : NULL;
 }
 
-static void undo_file_change(const struct join_undo_entry *p)
+static void undo_file_change(const struct join_undo_entry *entry)
 {
-        if (p->created)
-                unlink(p->path);
-        if (p->backup_path[0] && rename(p->backup_path, p->path) == -1)
+        if (entry->created)
+                unlink(entry->path);
+        if (entry->backup_path[0] && rename(entry->backup_path, entry->path) == -1)
                 fprintf(stderr,
                         "haven: cannot restore %s from its backup %s: %s; rename the backup manually\n",
-                        p->path, p->backup_path, strerror(errno));
+                        entry->path, entry->backup_path, strerror(errno));
 }
 
 static int create_parent_directory(const char *path)
@@ -63,7 +64,7 @@ static int create_parent_directory(const char *path)
         char copy[PATH_SIZE];
 
         text_copy(copy, sizeof(copy), path);
-        return mkdir(dirname(copy), 0755) == -1 && errno != EEXIST ? -errno : 0;
+        return directory_create(dirname(copy), 0755);
 }
 
 int join_install_file(struct join_undo_log *undo, const char *path, const void *bytes, size_t n,

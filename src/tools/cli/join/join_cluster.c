@@ -1,15 +1,17 @@
 /* `haven join`: fetches the cluster key and the configuration from the inviting node, and installs them. The
  * helper haven-join (helper_main.c) handles the network. */
 #include "tools/cli/connection.h"
+
+#include "base/child/connect.h"
+#include "base/text.h"
+#include "state/paths.h"
+#include "state/state_file.h"
 #include "tools/cli/join/bundle.h"
 #include "tools/cli/join/install.h"
 #include "tools/cli/join/join.h"
 #include "tools/cli/join/token.h"
-#include "tools/cli/offline.h"
-
-#include "base/file.h"
-#include "base/text.h"
 #include "tools/cli/json_result.h"
+#include "tools/cli/offline.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -17,7 +19,43 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
+
+/* --- Shared with `haven invite` --- */
+
+int join_start_helper(char *const *argv, int listening, pid_t *ret_pid)
+{
+        char program[PATH_SIZE];
+        int error = path_find_program(argv[0], program);
+
+        return error ? error : child_spawn_with_socket(program, argv, SOCK_STREAM, listening, ret_pid);
+}
+
+void join_stop_helper(int fd, pid_t pid)
+{
+        close(fd);
+        waitpid(pid, NULL, 0);
+}
+
+bool join_has_persistent_state(void)
+{
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
+
+        return state_load(CLI_STATE_DIR, &s, text) == 0 && s.valid;
+}
+
+void join_print_next_steps(bool init)
+{
+        bool systemd = access("/run/systemd/system", F_OK) == 0;
+
+        printf("next, run on this node: %s%s\n", init ? "haven init && " : "",
+               systemd ? "systemctl enable --now havend" : "havend");
+}
+
+/* --- The command --- */
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
 {
@@ -93,10 +131,8 @@ struct install_context {
         char error[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
 };
 
-static bool set_install_error(struct install_context *install, const char *format, ...)
-        __attribute__((format(printf, 2, 3)));
-
-static bool set_install_error(struct install_context *install, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static bool set_install_error(struct install_context *install,
+                                                                    const char *format, ...)
 {
         va_list args;
 

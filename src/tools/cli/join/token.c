@@ -1,6 +1,8 @@
 /* Generates and validates the one-time tokens of `haven invite` and `haven join`. */
 #include "tools/cli/join/token.h"
 
+#include "base/text.h"
+
 #include <ctype.h>
 #include <sodium.h>
 #include <string.h>
@@ -18,7 +20,7 @@ static const char lookalike_chars[][2] = {{'o', '0'}, {'i', '1'}, {'l', '1'}, {'
 static int decode_token_symbol(char c)
 {
         c = (char)tolower((unsigned char)c);
-        for (size_t i = 0; i < sizeof(lookalike_chars) / sizeof(lookalike_chars[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(lookalike_chars); i++)
                 if (lookalike_chars[i][0] == c)
                         c = lookalike_chars[i][1];
         const char *at = c ? strchr(alphabet, c) : NULL;

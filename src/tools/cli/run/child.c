@@ -1,14 +1,19 @@
 /* Starts, signals and reaps the command of `haven run` and `haven lock`. */
 #include "tools/cli/run/run.h"
 
+#include "api/library/run_commands.h"
+#include "api/library/status_file.h"
 #include "base/array.h"
 #include "base/child/process.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
+#include "state/paths.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/connection.h"
 #include "tools/cli/json_result.h"
 
 #include <dirent.h>
@@ -18,7 +23,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 /* --- Descendants --- */
@@ -59,6 +66,23 @@ static void list_children(const struct run_child *c, pid_t parent, struct pid_li
                 while (children && fscanf(children, "%d", &pid) == 1)
                         if (!is_preexisting_child(c, pid))
                                 append_pid(list, pid);
+        }
+}
+
+/* Kills and reaps all orphaned descendants of the command. Call after the command has been reaped. */
+static void run_kill_orphans(const struct run_child *c)
+{
+        /* Repeat, because the children of each killed process become children of this one. */
+        for (bool killed = true; killed;) {
+                struct pid_list orphans = {0};
+                killed = false;
+                list_children(c, getpid(), &orphans);
+                for (size_t i = 0; i < orphans.count; i++)
+                        if (kill(orphans.pid[i], SIGKILL) == 0) {
+                                waitpid(orphans.pid[i], NULL, 0);
+                                killed = true;
+                        }
+                free(orphans.pid);
         }
 }
 
@@ -114,19 +138,133 @@ bool run_reap_orphans(const struct run_child *c)
         return running;
 }
 
-void run_kill_orphans(const struct run_child *c)
+/* --- The cgroup --- */
+
+enum run_cgroup_result { RUN_CGROUP_ENTERED, RUN_CGROUP_FAILED, RUN_CGROUP_NO_RESPONSE };
+
+/* Keeps track of all processes of a command that `haven run` or `haven lock` starts.
+ *
+ * The command runs in a cgroup below havend's, so that havend can kill it even if the supervising `haven`
+ * process (the client) is killed or suspended. If the client has permission, it creates that cgroup itself.
+ * Otherwise it asks havend to move the command into a cgroup. In the second case the client cannot write to
+ * cgroup.kill, so it kills the command's remaining processes one by one. */
+
+/* timeout for havend to move the command into a cgroup; long enough to outlast a restart of haven-core */
+#define CGROUP_REQUEST_TIMEOUT_S 10
+#define RETRY_US                 50000
+
+/* Reads a member of the status file (`struct status_file`) that libhaven does not expose. */
+static bool read_status_file_member(const char *directory, void *member, size_t size, off_t offset)
 {
-        /* Repeat, because the children of each killed process become children of this one. */
-        for (bool killed = true; killed;) {
-                struct pid_list orphans = {0};
-                killed = false;
-                list_children(c, getpid(), &orphans);
-                for (size_t i = 0; i < orphans.count; i++)
-                        if (kill(orphans.pid[i], SIGKILL) == 0) {
-                                waitpid(orphans.pid[i], NULL, 0);
-                                killed = true;
-                        }
-                free(orphans.pid);
+        return file_read_at(PATH_FORMAT("%s/" STATUS_FILE_NAME, directory), member, size, offset) == 0;
+}
+
+bool run_node_has_lease(const char *directory)
+{
+        instant until = {0};
+
+        return read_status_file_member(directory, &until.us, sizeof(until.us),
+                                       offsetof(struct status_file, until_us)) &&
+               instant_before(instant_now(), until);
+}
+
+/* Creates a cgroup for the command if the current user has permission to do so. Call before the fork. Creates
+ * a cgroup for the command below havend's, and stores its path in c->cgroup. Leaves c->cgroup empty if havend
+ * has no cgroup, or if this user may not create one there. */
+static void run_cgroup_create(struct run_child *c, const char *directory, const char *name)
+{
+        char root[STATUS_FILE_PATH_SIZE];
+
+        c->cgroup[0] = '\0';
+        if (!read_status_file_member(directory, root, sizeof(root),
+                                     offsetof(struct status_file, cgroup_root)) ||
+            root[0] == '\0')
+                return;
+        root[sizeof(root) - 1] = '\0';
+        run_commands_cgroup_path(root, name, c->cgroup);
+        if (mkdir(c->cgroup, 0755) == -1 && errno != EEXIST) {
+                c->cgroup[0] = '\0';
+                return;
+        }
+        size_t used = strlen(c->cgroup);
+        snprintf(c->cgroup + used, sizeof(c->cgroup) - used, "/%d", (int)getpid());
+        rmdir(c->cgroup); /* An earlier process with this PID may have left the cgroup behind. */
+        if (mkdir(c->cgroup, 0755) == -1)
+                c->cgroup[0] = '\0';
+}
+
+/* Asks havend to move this process into a cgroup; havend identifies the process by its connection. Returns
+ * the response, or NULL if there is none or havend has too many clients. */
+static json_t *request_cgroup(const char *socket, const char *name)
+{
+        struct control_connection c;
+
+        if (cli_connection_open(&c, socket, true) != CLI_OK)
+                return NULL;
+        json_t *answer =
+                connection_request(&c, json_pack("{s:s}", "confine", name), CGROUP_REQUEST_TIMEOUT_S);
+        connection_close(&c);
+        const char *code = json_string_value(json_object_get(answer, "code"));
+        if (code && strcmp(code, "busy") == 0) {
+                json_decref(answer);
+                return NULL;
+        }
+        return answer;
+}
+
+/* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
+ * RUN_CGROUP_ENTERED on success, RUN_CGROUP_NO_RESPONSE if havend does not respond, or RUN_CGROUP_FAILED with
+ * the reason in `why`. */
+static enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *directory,
+                                               const char *name, char *why, size_t size)
+{
+        instant deadline = instant_add(instant_now(), span_s(CGROUP_REQUEST_TIMEOUT_S));
+        char socket[600];
+        json_t *answer;
+
+        if (c->cgroup[0] && file_write_value(PATH_FORMAT("%s/cgroup.procs", c->cgroup), "0") == 0)
+                return RUN_CGROUP_ENTERED;
+        snprintf(socket, sizeof(socket), "%s/" PATH_LOCKS_SOCKET, directory);
+        while (!(answer = request_cgroup(socket, name))) {
+                if (instant_reached(instant_now(), deadline))
+                        return RUN_CGROUP_NO_RESPONSE;
+                usleep(RETRY_US);
+        }
+        bool confined = json_get_bool(answer, "ok");
+        const char *error = json_string_value(json_object_get(answer, "error"));
+        /* A havend that supports this request includes the member "confine" in its response. Without that
+         * member, the error only means that havend is too old. */
+        text_copy(
+                why, size,
+                error && json_object_get(answer, "confine")
+                        ? error
+                        : "the running havend is too old to track the command in a cgroup; run 'haven restart' to switch to "
+                          "the installed version");
+        json_decref(answer);
+        return confined ? RUN_CGROUP_ENTERED : RUN_CGROUP_FAILED;
+}
+
+static void run_cgroup_kill(const struct run_child *c)
+{
+        if (c->cgroup[0])
+                (void)file_write_value(PATH_FORMAT("%s/cgroup.kill", c->cgroup), "1");
+}
+
+/* Ends the processes that the command left behind, and removes the cgroup. Call after the command has been
+ * reaped. */
+static void run_cgroup_cleanup(struct run_child *c)
+{
+        struct timespec moment = {.tv_nsec = 1000000};
+
+        if (!c->cgroup[0])
+                run_kill_orphans(c);
+        /* Killed processes take a moment to leave the cgroup. */
+        for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
+                nanosleep(&moment, NULL);
+        if (c->cgroup[0]) {
+                *strrchr(c->cgroup, '/') = '\0';
+                rmdir(c->cgroup); /* This fails, harmlessly, while other commands use the parent cgroup. */
+                c->cgroup[0] = '\0';
         }
 }
 
@@ -240,10 +378,8 @@ static int exec_command(const void *user)
  * because programs such as ssh and sudo prompt there even if standard input is a pipe. */
 static bool has_terminal(void)
 {
-        int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+        auto_close int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 
-        if (fd != -1)
-                close(fd);
         return fd != -1 || isatty(STDIN_FILENO);
 }
 

@@ -2,6 +2,7 @@
  * systems. Called from heartbeat.c. */
 #include "tools/import/heartbeat/heartbeat_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/resource/ocf.h"
 
@@ -128,7 +129,7 @@ static void convert_script(struct haresources_line *l, const char *name, char *c
                 import_add_section(im, l->group, "script", import_unique_name(im, "script", name));
         import_set_value(im, s, "command", "%s", command.text);
         import_set_value(im, s, "style", "heartbeat");
-        l->holds_data |= strncmp(name, "drbd", 4) == 0;
+        l->holds_data |= text_starts_with(name, "drbd");
         import_add_remark(
                 im, REMARK_CHANGED, l->directive->location, s,
                 "%.100s: haven runs Heartbeat's resource script unchanged, so keep /etc/ha.d/resource.d when "
@@ -210,7 +211,7 @@ static bool is_writable_disk(const char *device, char *const *part, int parts)
         for (size_t i = 0; parts > 4 && i < ARRAY_SIZE(others); i++)
                 if (text_list_contains(part[4], others[i]))
                         return false;
-        return strncmp(device, "/dev/drbd", 9) != 0 && config_ocf_has_exclusive_data(&r);
+        return !text_starts_with(device, "/dev/drbd") && config_ocf_has_exclusive_data(&r);
 }
 
 /* Imports Filesystem::DEVICE::DIRECTORY[::TYPE[::OPTIONS]] as a `filesystem` if it is on a shared disk.
@@ -251,7 +252,7 @@ static bool convert_filesystem(struct haresources_line *l, char *const *part, in
 static void convert_resource(struct haresources_line *l, const char *word)
 {
         struct import *im = l->importer->im;
-        char *copy = arena_strndup(&im->arena, word, strlen(word)),
+        char *copy = arena_strdup(&im->arena, word),
              **part = arena_alloc(&im->arena, (strlen(word) / 2 + 1) * sizeof(*part));
         int parts = 1;
 
@@ -261,7 +262,7 @@ static void convert_resource(struct haresources_line *l, const char *word)
                 return;
         }
         /* Do not split the argument at "::" as below, because an IPv6 address can contain "::". */
-        if (strncmp(word, "IPv6addr::", 10) == 0) {
+        if (text_starts_with(word, "IPv6addr::")) {
                 convert_address(l, word + 10);
                 return;
         }
@@ -276,7 +277,7 @@ static void convert_resource(struct haresources_line *l, const char *word)
                  * precedes the group's addresses. */
                 return;
         }
-        if (strcmp(copy, "IPaddr") == 0 || strcmp(copy, "IPaddr2") == 0) {
+        if (TEXT_IS_ONE_OF(copy, "IPaddr", "IPaddr2")) {
                 convert_address(l, parts > 1 ? word + strlen(copy) + 2 : "");
                 return;
         }
@@ -287,7 +288,7 @@ static void convert_resource(struct haresources_line *l, const char *word)
                         convert_ocf_wrapper(l, &ocf_wrappers[i], part, parts);
                         return;
                 }
-        if (parts > 1 || strncmp(copy, "drbd", 4) == 0 ||
+        if (parts > 1 || text_starts_with(copy, "drbd") ||
             access(arena_format(&im->arena, "%s/resource.d/%s", l->importer->directory, copy), X_OK) == 0) {
                 convert_script(l, copy, part, parts);
                 return;
@@ -305,7 +306,8 @@ static void convert_resource(struct haresources_line *l, const char *word)
 static const char *choose_group_name(const struct directive *d)
 {
         for (size_t w = 1; w < d->count; w++)
-                if (!is_address(d->word[w]) && strncmp(d->word[w], "IP", 2) != 0 && !strstr(d->word[w], "::"))
+                if (!is_address(d->word[w]) && !text_starts_with(d->word[w], "IP") &&
+                    !strstr(d->word[w], "::"))
                         return d->word[w];
         return d->count > 1 && strchr(d->word[1], ':') ? strrchr(d->word[1], ':') + 1 : directive_word(d, 1);
 }
@@ -347,7 +349,7 @@ static void convert_haresources_line(struct heartbeat_importer *h, struct direct
                 import_set_value(h->im, l.group, "failback", "%s", h->failback);
         struct import_item *after = l.group->last;
         for (size_t w = 1; w < d->count; w++)
-                if (strcmp(d->word[w], "ldirectord") == 0 || strncmp(d->word[w], "ldirectord::", 12) == 0)
+                if (strcmp(d->word[w], "ldirectord") == 0 || text_starts_with(d->word[w], "ldirectord::"))
                         convert_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
         for (size_t w = 1; w < d->count; w++)
                 convert_resource(&l, d->word[w]);

@@ -1,6 +1,6 @@
 /* Imports Heartbeat's ha.cf: timing, nodes, links, ping targets, the watchdog and fencing.
  * haresources.c imports haresources. */
-#include "tools/import/heartbeat/heartbeat.h"
+#include "tools/import/import.h"
 
 #include "base/parse.h"
 #include "base/text.h"
@@ -35,21 +35,22 @@ struct hb_link_list {
         struct hb_link link[LINKS_MAX];
 };
 
-static struct hb_link *find_or_add_link(struct hb_link_list *m, const char *device, struct input_location at)
+static struct hb_link *find_or_add_link(struct hb_link_list *links, const char *device,
+                                        struct input_location at)
 {
-        for (int i = 0; i < m->count; i++)
-                if (strcmp(m->link[i].device, device) == 0)
-                        return &m->link[i];
-        if (m->count == LINKS_MAX) {
+        for (int i = 0; i < links->count; i++)
+                if (strcmp(links->link[i].device, device) == 0)
+                        return &links->link[i];
+        if (links->count == LINKS_MAX) {
                 import_add_remark(
-                        m->importer->im, REMARK_NOT_IMPORTED, at, NULL,
+                        links->importer->im, REMARK_NOT_IMPORTED, at, NULL,
                         "the heartbeat link over %.50s is not imported, because haven supports at most %d "
                         "links",
                         device, LINKS_MAX);
                 return NULL;
         }
-        m->link[m->count] = (struct hb_link){.device = device, .location = at};
-        return &m->link[m->count++];
+        links->link[links->count] = (struct hb_link){.device = device, .location = at};
+        return &links->link[links->count++];
 }
 
 static bool is_local_address(const struct import *im, const struct ip *ip)
@@ -60,26 +61,26 @@ static bool is_local_address(const struct import *im, const struct ip *ip)
         return false;
 }
 
-static void collect_links(struct hb_link_list *m)
+static void collect_links(struct hb_link_list *links)
 {
         static const char *const words[] = {"ucast", "bcast", "mcast", "ucast6", "mcast6"};
         struct ip ip;
 
         for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-                for (struct directive *d = directive_lookup(m->importer->conf, words[i]); d;
+                for (struct directive *d = directive_lookup(links->importer->conf, words[i]); d;
                      d = directive_lookup_next(d, words[i])) {
                         bool is_list = i == 1, is_peer = i % 3 == 0;
                         for (size_t w = 1; w < (is_list ? d->count : 2); w++) {
                                 struct hb_link *found =
-                                        find_or_add_link(m, directive_word(d, w), d->location);
+                                        find_or_add_link(links, directive_word(d, w), d->location);
                                 bool other = found && is_peer && ip_parse(directive_word(d, 2), &ip) == 0 &&
-                                             !is_local_address(m->importer->im, &ip);
+                                             !is_local_address(links->importer->im, &ip);
                                 if (other && found->peer_count < NODES_MAX)
                                         found->peer[found->peer_count++] = directive_word(d, 2);
                         }
                         if (!is_peer)
                                 import_add_remark(
-                                        m->importer->im, REMARK_CHANGED, d->location, NULL,
+                                        links->importer->im, REMARK_CHANGED, d->location, NULL,
                                         "%s: the new configuration sends heartbeats by unicast instead; to "
                                         "use broadcast or multicast, set 'broadcast' or 'multicast' in each "
                                         "node section",
@@ -100,7 +101,7 @@ static const char *find_interface_address(const struct import *im, const char *d
 /* Determines each node's address on one link. This machine's own address is taken from its interface. In a
  * cluster of two nodes, the other node's address is the ucast peer. On the first link only, any addresses
  * that are still unknown are looked up in /etc/hosts. */
-static void resolve_link_addresses(struct heartbeat_importer *h, struct hb_link *m, bool is_first)
+static void resolve_link_addresses(struct heartbeat_importer *h, struct hb_link *link, bool is_first)
 {
         char text[IP_TEXT_SIZE];
         int here = -1;
@@ -109,29 +110,30 @@ static void resolve_link_addresses(struct heartbeat_importer *h, struct hb_link 
                 if (h->im->machine.host[0] && config_hostname_matches(h->node[n], h->im->machine.host))
                         here = n;
         if (here >= 0)
-                m->address[here] = find_interface_address(h->im, m->device);
-        if (here >= 0 && h->node_count == 2 && m->peer_count == 1)
-                m->address[!here] = m->peer[0];
-        bool on_device = here >= 0 && m->address[here];
+                link->address[here] = find_interface_address(h->im, link->device);
+        if (here >= 0 && h->node_count == 2 && link->peer_count == 1)
+                link->address[!here] = link->peer[0];
+        bool on_device = here >= 0 && link->address[here];
         for (int n = 0; n < h->node_count && is_first; n++) {
-                const struct ip *ip = m->address[n] ? NULL : arena_map_get(&h->im->machine.hosts, h->node[n]);
+                const struct ip *ip =
+                        link->address[n] ? NULL : arena_map_get(&h->im->machine.hosts, h->node[n]);
                 if (!ip)
                         continue;
-                m->address[n] = arena_format(&h->im->arena, "%s", ip_format(ip, text));
+                link->address[n] = arena_format(&h->im->arena, "%s", ip_format(ip, text));
                 const struct machine_address *network = import_find_local_network(h->im, ip);
-                if (on_device && (!network || strcmp(network->device, m->device) != 0))
+                if (on_device && (!network || strcmp(network->device, link->device) != 0))
                         import_add_remark(
-                                h->im, REMARK_NEEDS_EDIT, m->location, NULL,
+                                h->im, REMARK_NEEDS_EDIT, link->location, NULL,
                                 "address %s of node %s comes from /etc/hosts and is not on the network of %.50s; "
                                 "replace it with the node's address on that link",
-                                m->address[n], h->node[n], m->device);
+                                link->address[n], h->node[n], link->device);
         }
 }
 
-static bool has_all_node_addresses(const struct heartbeat_importer *h, const struct hb_link *m)
+static bool has_all_node_addresses(const struct heartbeat_importer *h, const struct hb_link *link)
 {
         for (int n = 0; n < h->node_count; n++)
-                if (!m->address[n])
+                if (!link->address[n])
                         return false;
         return true;
 }
@@ -149,24 +151,25 @@ static void convert_serial_links(struct heartbeat_importer *h)
                                                                  baud ? directive_word(baud, 1) : "19200"));
 }
 
-void hb_convert_links(struct heartbeat_importer *h)
+/* Adds the node sections with their addresses. */
+static void hb_convert_links(struct heartbeat_importer *h)
 {
-        struct hb_link_list m = {.importer = h};
+        struct hb_link_list links = {.importer = h};
         const struct hb_link *first = NULL;
 
-        collect_links(&m);
-        for (int i = 0; i < m.count; i++) {
-                resolve_link_addresses(h, &m.link[i], i == 0);
-                if (!first && has_all_node_addresses(h, &m.link[i]))
-                        first = &m.link[i];
+        collect_links(&links);
+        for (int i = 0; i < links.count; i++) {
+                resolve_link_addresses(h, &links.link[i], i == 0);
+                if (!first && has_all_node_addresses(h, &links.link[i]))
+                        first = &links.link[i];
         }
-        if (!first && m.count)
-                first = &m.link[0];
+        if (!first && links.count)
+                first = &links.link[0];
         for (int n = 0; n < h->node_count; n++)
                 h->node_item[n] = import_add_node(h->im, h->node[n], first ? first->address[n] : NULL,
                                                   h->node_location[n]);
-        for (int i = 0; i < m.count; i++) {
-                const struct hb_link *more = &m.link[i];
+        for (int i = 0; i < links.count; i++) {
+                const struct hb_link *more = &links.link[i];
                 if (more == first)
                         continue;
                 if (!has_all_node_addresses(h, more)) {
@@ -250,9 +253,9 @@ static int64_t parse_time_us(const struct directive *d, int64_t fallback)
 
         if (end == text || !(n >= 0 && n < 1e7))
                 return fallback;
-        return llround(n * (strncmp(end, "ms", 2) == 0   ? 1000
-                            : strncmp(end, "us", 2) == 0 ? 1
-                                                         : US_PER_SECOND));
+        return llround(n * (text_starts_with(end, "ms")   ? 1000
+                            : text_starts_with(end, "us") ? 1
+                                                          : US_PER_SECOND));
 }
 
 static const char *format_time_us(struct import *im, int64_t us)
@@ -326,7 +329,7 @@ static void collect_nodes(struct heartbeat_importer *h)
 {
         for (struct directive *d = directive_lookup(h->conf, "node"); d; d = directive_lookup_next(d, "node"))
                 for (size_t w = 1; w < d->count; w++) {
-                        char *name = arena_strndup(&h->im->arena, d->word[w], strlen(d->word[w]));
+                        char *name = arena_strdup(&h->im->arena, d->word[w]);
                         for (char *c = name; *c; c++)
                                 *c = (char)tolower((unsigned char)*c);
                         char *save = NULL;

@@ -25,6 +25,5 @@ bool hb_parse_comment(struct arena_string *waiting, const char *line);
  * no words. */
 struct directive *hb_parse_line(struct import *im, struct directive *in, char *line,
                                 struct input_location at);
-void hb_convert_links(struct heartbeat_importer *h); /* adds the node sections with their addresses */
 /* Adds a group for each line of the haresources file at `path`. */
 void hb_convert_haresources(struct heartbeat_importer *h, const char *path);

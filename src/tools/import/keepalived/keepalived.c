@@ -1,10 +1,10 @@
 /* The main file of the keepalived importer. It reads each node's file, imports the timing, nodes and mail
  * settings, and calls the other files in this directory for the rest. */
-#include "tools/import/keepalived/keepalived.h"
+#include "tools/import/import.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "tools/import/keepalived/keepalived_internal.h"
-#include "tools/import/keepalived/parser.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -225,7 +225,7 @@ static bool is_sample_mail_address(const char *address)
 static bool has_smtp_alert(const struct directive *in, bool servers_do)
 {
         for (const struct directive *d = in->first; d; d = d->next)
-                if ((strncmp(directive_word(d, 0), "smtp_alert", 10) == 0 &&
+                if ((text_starts_with(directive_word(d, 0), "smtp_alert") &&
                      !text_list_contains("no,off,false", directive_word(d, 1))) ||
                     (servers_do && strcmp(directive_word(d, 0), "real_server") == 0) ||
                     has_smtp_alert(d, servers_do))

@@ -98,9 +98,6 @@ void ka_convert_notify_hook(struct keepalived_importer *k, int node, const struc
 
 /* Removes the lines that keepalived ignores, and joins repeated blocks. */
 void ka_normalize_config(struct import *im, struct directive *in);
-/* Reports a keyword that lacks a parameter which keepalived requires. Returns whether `d` is such a
- * keyword. */
-bool ka_report_missing_parameter(struct import *im, const struct directive *d);
 /* Reports each node's first vrrp_instance with an error that would keep keepalived from starting. Call after
  * ka_collect_vrrp_instances(). */
 void ka_report_invalid_instances(struct keepalived_importer *k);
@@ -123,3 +120,11 @@ void ka_report_missing_vips(struct keepalived_importer *k);
 void ka_convert_routes_and_notify(struct keepalived_importer *k); /* adds routes, rules and notify scripts */
 /* writes the VRRP priorities to the groups' `preference` setting where needed */
 void ka_convert_priorities(struct keepalived_importer *k);
+
+/* Parses the file and its includes, evaluating conditional lines for the node `id`. Returns NULL, after
+ * recording an error for the import report, if the file cannot be read. */
+struct directive *keepalived_parse_config(struct import *im, const char *path, const char *id);
+
+/* Returns the character for the escape sequence whose backslash is at `*at`. Leaves `*at` at the last byte of
+ * the sequence. */
+char keepalived_unescape(const char **at);

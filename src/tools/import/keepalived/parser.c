@@ -1,6 +1,7 @@
 /* The tokenizer and parser for keepalived.conf, used by the keepalived importer. See parser.h. */
-#include "tools/import/keepalived/parser.h"
+#include "tools/import/keepalived/keepalived_internal.h"
 
+#include "base/parse.h"
 #include "config/parser/syntax_tree.h"
 
 #include <ctype.h>
@@ -151,7 +152,7 @@ static char *next_word(struct ka_parser *parser, const char **at, bool *ret_quot
         while (isspace((unsigned char)*c))
                 c++;
         *ret_quoted = false;
-        const char *template = strncmp(c, "{{", 2) == 0 ? strstr(c, "}}") : NULL;
+        const char *template = text_starts_with(c, "{{") ? strstr(c, "}}") : NULL;
         /* Treat a leftover template placeholder, such as Ansible's "{{ name }}", as one word instead of as
          * braces. */
         if (template) {
@@ -229,8 +230,7 @@ static void process_include(struct ka_parser *parser, const struct directive *d,
                         directive_word(d, 0), pattern);
         parser->include_depth++;
         for (size_t i = 0; i < found.gl_pathc && !parser->im->failed; i++)
-                parse_file(parser,
-                           arena_strndup(&parser->im->arena, found.gl_pathv[i], strlen(found.gl_pathv[i])));
+                parse_file(parser, arena_strdup(&parser->im->arena, found.gl_pathv[i]));
         parser->include_depth--;
         globfree(&found);
 }
@@ -292,7 +292,7 @@ static void parse_directives(struct ka_parser *parser, const char *line, struct 
 
         grow_word_buffers(parser, strlen(line));
         while ((next = next_word(parser, &line, &quoted)) && !parser->im->failed) {
-                if (quoted || (strcmp(next, "{") != 0 && strcmp(next, "}") != 0)) {
+                if (quoted || !TEXT_IS_ONE_OF(next, "{", "}")) {
                         parser->word[count++] = next;
                         continue;
                 }
@@ -308,7 +308,7 @@ static void parse_directives(struct ka_parser *parser, const char *line, struct 
                 d = add_directive(parser, at, count);
         if (d)
                 d->inline_comment = inline_comment;
-        if (d && !d->is_block && strncmp(directive_word(d, 0), "include", 7) == 0) {
+        if (d && !d->is_block && text_starts_with(directive_word(d, 0), "include")) {
                 d->used = true;
                 process_include(parser, d, at);
         }
@@ -353,8 +353,8 @@ static void parse_line(struct ka_parser *parser, char *line, struct input_locati
                         directive_take_comments(&parser->comment);
                 return;
         }
-        if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||
-            strncmp(line + strspn(line, " \t"), "~LST", 4) == 0) {
+        if (text_starts_with(line + strspn(line, " \t"), "~SEQ") ||
+            text_starts_with(line + strspn(line, " \t"), "~LST")) {
                 import_add_remark(
                         parser->im, REMARK_UNSAFE, at, NULL,
                         "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "

@@ -2,6 +2,7 @@
  * keepalived.c. */
 #include "tools/import/keepalived/keepalived_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/config.h"
 
@@ -144,14 +145,14 @@ struct track_context {
  * can signal every process. */
 static const char *parse_process_running_test(struct import *im, const char *command, bool as_root)
 {
-        char *copy = arena_strndup(&im->arena, command, strlen(command)), *save = NULL;
+        char *copy = arena_strdup(&im->arena, command), *save = NULL;
         char *program = strtok_r(copy, " \t", &save), *base = program ? strrchr(program, '/') : NULL;
         const char *name = NULL;
         bool has_zero = false;
 
         base = base ? base + 1 : program;
         for (char *w; base && (w = strtok_r(NULL, " \t", &save));) {
-                if (strcmp(w, "-0") == 0 || strcmp(w, "-s0") == 0) {
+                if (TEXT_IS_ONE_OF(w, "-0", "-s0")) {
                         has_zero = true;
                 } else if (name || w[0] == '-' || strpbrk(w, "|&;<>()$`*?[]{}~#'\"\\")) {
                         return NULL;

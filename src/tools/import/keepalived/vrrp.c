@@ -2,6 +2,7 @@
  * virtual IPs. Called from keepalived.c. */
 #include "tools/import/keepalived/keepalived_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -479,7 +480,7 @@ static struct ka_address_options parse_address_options(struct keepalived_importe
                                         "scope %.50s is not imported, because haven always adds virtual IPs "
                                         "with global scope",
                                         value);
-                } else if (strcmp(word, "brd") == 0 || strcmp(word, "broadcast") == 0) {
+                } else if (TEXT_IS_ONE_OF(word, "brd", "broadcast")) {
                         words.broadcast = value;
                 } else {
                         import_add_remark(
@@ -646,8 +647,8 @@ static void report_missing_vips_in_block(struct keepalived_importer *k, const st
                                          const struct arena_map *drafted)
 {
         for (const struct directive *d = in->first; d; d = d->next) {
-                bool addresses = strncmp(directive_word(in, 0), "virtual_ipaddress", 17) == 0 ||
-                                 strncmp(directive_word(d, 0), "virtual_ipaddress", 17) == 0;
+                bool addresses = text_starts_with(directive_word(in, 0), "virtual_ipaddress") ||
+                                 text_starts_with(directive_word(d, 0), "virtual_ipaddress");
                 for (size_t w = 0; addresses && w < d->count; w++) {
                         const char *address = canonical_address(k, d->word[w]);
                         if (address && !arena_map_get(drafted, address) &&

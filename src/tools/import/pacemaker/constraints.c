@@ -2,6 +2,8 @@
  * 'with', 'stop-with' or 'apart'. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
+
 #include <math.h>
 #include <string.h>
 
@@ -41,7 +43,7 @@ static void for_each_pair_in_set(struct pcm_importer *p, const struct directive 
 {
         const struct directive *scored = *element_attribute(set, "score") ? set : e;
         bool order = element_has_name(e, "rsc_order"), all = !order && get_constraint_score(scored) < 0;
-        bool forward = order || strcmp(element_attribute(set, "ordering"), "listed") == 0;
+        bool forward = order || element_has_value(set, "ordering", "listed");
 
         for (const struct directive *a = set->first; a; a = a->next) {
                 int count = 0;
@@ -216,8 +218,7 @@ static bool are_different_groups(struct constraint_side a, struct constraint_sid
 static const char *unsupported_restart_with_reason(const struct pcm_importer *p, struct constraint_side first,
                                                    struct constraint_side then)
 {
-        if (first.unit->promotable && strcasecmp(first.qualifier, "promote") != 0 &&
-            strcasecmp(first.qualifier, "demote") != 0)
+        if (first.unit->promotable && !TEXT_IS_ONE_OF_NOCASE(first.qualifier, "promote", "demote"))
                 return "waits for the promoted instance, whereas Pacemaker waits only until the instances have started";
         if (!first.unit->everywhere)
                 return NULL;

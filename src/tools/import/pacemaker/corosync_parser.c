@@ -2,6 +2,8 @@
  * names. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,7 +40,7 @@ static void parse_node_setting(struct import *im, struct corosync_node *node, co
 {
         unsigned link;
 
-        value = arena_strndup(&im->arena, value, strlen(value));
+        value = arena_strdup(&im->arena, value);
         if (strcmp(key, "name") == 0)
                 node->name = value;
         else if (strcmp(key, "nodeid") == 0)
@@ -76,7 +78,7 @@ struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                 } else if (open && (colon = strchr(line, ':'))) {
                         *colon = '\0';
                         parse_node_setting(im, open, trim_whitespace(line), trim_whitespace(colon + 1));
-                } else if (strncmp(line, "token", 5) == 0 && line[5 + strspn(line + 5, " \t")] == ':') {
+                } else if (text_starts_with(line, "token") && line[5 + strspn(line + 5, " \t")] == ':') {
                         import_add_remark(
                                 im, REMARK_NOT_IMPORTED, (struct input_location){path, line_number}, NULL,
                                 "token: haven chooses its own failure timeout; to keep this one, set 'dead' in the cluster section");

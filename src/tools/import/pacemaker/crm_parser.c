@@ -3,6 +3,7 @@
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include "base/parse.h"
+#include "base/text.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -92,7 +93,7 @@ static void parse_sections(struct crm_parser *c, struct directive *in, size_t w)
                         }
                         continue;
                 }
-                if (c->word[w][0] == '@' || strncmp(c->word[w], "$id-ref=", 8) == 0) {
+                if (c->word[w][0] == '@' || text_starts_with(c->word[w], "$id-ref=")) {
                         const char *const reference[] = {"id-ref", c->word[w]};
                         if (strcmp(section, "operations") != 0)
                                 add_element(c, find_or_add_child(c, in, attribute_set_name(section)),
@@ -254,7 +255,8 @@ static bool is_sequential_set(const struct crm_parser *c, size_t w)
 
         while (end < c->count && !strpbrk(c->word[end], ")]"))
                 end++;
-        return strncmp(find_option_value(c, w, end < c->count ? end + 1 : end, "sequential"), "true", 4) == 0;
+        return text_starts_with(find_option_value(c, w, end < c->count ? end + 1 : end, "sequential"),
+                                "true");
 }
 
 /* Parses "order ID SCORE: A[:ACTION] B..." or "colocation ID SCORE: A[:ROLE] B...". `qualifier` is "action"
@@ -325,9 +327,9 @@ static void parse_fencing_topology(struct crm_parser *c)
                 const char *word = c->word[w], *label = parse_colon_label(c, w);
                 if (label || strchr(word, ':')) {
                         word = label ? label : word;
-                        kind = !strchr(word, ':')                  ? "target"
-                               : strncmp(word, "pattern:", 8) == 0 ? "target-pattern"
-                                                                   : "target-attribute";
+                        kind = !strchr(word, ':')                   ? "target"
+                               : text_starts_with(word, "pattern:") ? "target-pattern"
+                                                                    : "target-attribute";
                         target = strchr(word, ':') ? strchr(word, ':') + 1 : word;
                         if (strcmp(kind, "target-attribute") == 0 && split_name_value(c, target, pair))
                                 target = pair[0];
@@ -351,7 +353,7 @@ static void parse_node(struct crm_parser *c)
         for (; w < c->count &&
                (c->word[w][0] == '$' || c->word[w][strlen(c->word[w]) - (*c->word[w] != '\0')] == ':');
              w++) {
-                const char *text = c->word[w] + (strncmp(c->word[w], "$id=", 4) == 0 ? 4 : 0);
+                const char *text = c->word[w] + (text_starts_with(c->word[w], "$id=") ? 4 : 0);
                 id = arena_strndup(&c->im->arena, text, strcspn(text, ":"));
         }
         const char *name =
@@ -369,7 +371,7 @@ static void skip_crm_command_prefix(struct crm_parser *c)
 {
         static const char *const words[] = {"sudo", "crm", "configure"};
 
-        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(words); i++)
                 if (c->count && strcmp(c->word[0], words[i]) == 0) {
                         c->word++;
                         c->count--;
@@ -380,8 +382,7 @@ static void parse_statement(struct crm_parser *c)
 {
         const char *word = c->count < 2 ? "" : c->word[0]; /* A keyword without arguments defines nothing. */
 
-        if (strcmp(word, "property") == 0 || strcmp(word, "rsc_defaults") == 0 ||
-            strcmp(word, "op_defaults") == 0)
+        if (TEXT_IS_ONE_OF(word, "property", "rsc_defaults", "op_defaults"))
                 parse_sections(
                         c, add_element(c, c->root, word[0] == 'p' ? "cluster_property_set" : word, 0, NULL),
                         1);
@@ -391,23 +392,23 @@ static void parse_statement(struct crm_parser *c)
                 parse_primitive(c, word);
         else if (strcmp(word, "rsc_template") == 0)
                 parse_primitive(c, "template");
-        else if (strcmp(word, "group") == 0 || strcmp(word, "clone") == 0)
+        else if (TEXT_IS_ONE_OF(word, "group", "clone"))
                 parse_group_or_clone(c, word);
-        else if (strcmp(word, "ms") == 0 || strcmp(word, "master") == 0)
+        else if (TEXT_IS_ONE_OF(word, "ms", "master"))
                 parse_group_or_clone(c, "master");
         else if (strcmp(word, "location") == 0)
                 parse_location(c);
         else if (strcmp(word, "order") == 0)
                 parse_order_or_colocation(c, "rsc_order", "action");
-        else if (strcmp(word, "colocation") == 0 || strcmp(word, "collocation") == 0)
+        else if (TEXT_IS_ONE_OF(word, "colocation", "collocation"))
                 parse_order_or_colocation(c, "rsc_colocation", "role");
         else if (strcmp(word, "bundle") == 0)
                 parse_bundle(c);
-        else if (strcmp(word, "fencing_topology") == 0 || strcmp(word, "fencing-topology") == 0)
+        else if (TEXT_IS_ONE_OF(word, "fencing_topology", "fencing-topology"))
                 parse_fencing_topology(c);
         else if (strcmp(word, "rsc_ticket") == 0)
                 add_element(c, c->root, word, 2, (const char *const[]){"id", c->word[1]});
-        else if (strcmp(word, "xml") == 0 || strcmp(word, "pcs") == 0)
+        else if (TEXT_IS_ONE_OF(word, "xml", "pcs"))
                 add_element(c, c->root, "unreadable", 2, (const char *const[]){"keyword", word});
         else
                 add_element(c, c->root, c->word[0], 0, NULL);
@@ -443,8 +444,8 @@ static bool is_pcs_heading(const char *line)
                 "Cluster Name:", "Corosync Nodes:", "Pacemaker Nodes:", "Resources:",           "Resource: ",
                 "Group: ",       "Clone: ",         "Stonith Devices:", "Location Constraints:"};
 
-        for (size_t i = 0; i < sizeof(headings) / sizeof(headings[0]); i++)
-                if (strncmp(line + strspn(line, " \t"), headings[i], strlen(headings[i])) == 0)
+        for (size_t i = 0; i < ARRAY_SIZE(headings); i++)
+                if (text_starts_with(line + strspn(line, " \t"), headings[i]))
                         return true;
         return false;
 }

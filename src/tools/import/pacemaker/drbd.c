@@ -3,6 +3,7 @@
  * resource files. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -112,7 +113,7 @@ static void parse_drbd_statement(struct import *im, struct drbd_file_settings *f
                 bool minor = strcmp(word[count - 2], "minor") == 0;
                 f->device = minor ? arena_format(&im->arena, "/dev/drbd%s", last) : word[1];
                 f->alias = minor && count > 3 ? word[1] : NULL;
-        } else if (strcmp(word[0], "meta-disk") == 0 || strcmp(word[0], "flexible-meta-disk") == 0) {
+        } else if (TEXT_IS_ONE_OF(word[0], "meta-disk", "flexible-meta-disk")) {
                 f->meta = word[1];
         } else if (text_list_contains("address,floating", word[0]) ||
                    (count > 3 && strcmp(word[2], "address") == 0)) {

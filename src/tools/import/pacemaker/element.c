@@ -3,7 +3,6 @@
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include "base/parse.h"
-#include "base/text.h"
 
 #include <ctype.h>
 #include <math.h>
@@ -38,7 +37,7 @@ const char *element_nvpair_value(struct directive *resource, const char *in, con
              set = directive_lookup_next(set, in)) {
                 double score = pcm_parse_score(element_attribute(set, "score"));
                 for (struct directive *pair = set->first; pair && (!value || score > best); pair = pair->next)
-                        if (strcmp(element_attribute(pair, "name"), name) == 0) {
+                        if (element_has_value(pair, "name", name)) {
                                 value = element_attribute(pair, "value");
                                 best = score;
                         }
@@ -70,25 +69,25 @@ bool element_is_container(const struct directive *e)
                element_has_name(e, "master") || element_has_name(e, "bundle");
 }
 
-static bool attribute_equals(const struct directive *e, const char *attribute, const char *value)
+bool element_has_value(const struct directive *e, const char *attribute, const char *value)
 {
         return strcmp(element_attribute(e, attribute), value) == 0;
 }
 
 bool element_is_stonith(const struct directive *e)
 {
-        return element_has_name(e, "primitive") && attribute_equals(e, "class", "stonith");
+        return element_has_name(e, "primitive") && element_has_value(e, "class", "stonith");
 }
 
 bool element_is_remote(const struct directive *e)
 {
-        return attribute_equals(e, "provider", "pacemaker") && attribute_equals(e, "type", "remote");
+        return element_has_value(e, "provider", "pacemaker") && element_has_value(e, "type", "remote");
 }
 
 bool element_is_drbd(const struct directive *e)
 {
-        return attribute_equals(e, "type", "drbd") &&
-               (attribute_equals(e, "provider", "linbit") || attribute_equals(e, "provider", "heartbeat"));
+        return element_has_value(e, "type", "drbd") &&
+               (element_has_value(e, "provider", "linbit") || element_has_value(e, "provider", "heartbeat"));
 }
 
 /* Returns whether `value` is in the NULL-terminated list `words`, ignoring case. */
@@ -119,7 +118,7 @@ bool pcm_role_is_unpromoted(const char *role)
 
 bool element_is_address(const struct directive *e)
 {
-        return attribute_equals(e, "class", "ocf") &&
+        return element_has_value(e, "class", "ocf") &&
                is_one_of(element_attribute(e, "type"), (char *[]){"IPaddr", "IPaddr2", "IPv6addr", NULL});
 }
 

@@ -3,6 +3,8 @@
  * pcm_audit_import() reports it. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/text.h"
+
 #include <string.h>
 
 /* limit on the CIB elements copied during expansion; nested references could otherwise multiply without
@@ -17,18 +19,20 @@ struct cib_expansion {
         int copies_left;
 };
 
-static struct directive *find_element_by_id(const struct cib_expansion *x, const char *element,
+static struct directive *find_element_by_id(const struct cib_expansion *expansion, const char *element,
                                             const char *id)
 {
-        return *id ? arena_map_get(&x->by_id, arena_format(&x->importer->im->arena, "%s %s", element, id))
+        return *id ? arena_map_get(&expansion->by_id,
+                                   arena_format(&expansion->importer->im->arena, "%s %s", element, id))
                    : NULL;
 }
 
 /* Overrides an attribute. element_attribute() returns the first value of a name, so the new value is put at
  * the front. */
-static void set_attribute(struct cib_expansion *x, struct directive *e, const char *name, const char *value)
+static void set_attribute(struct cib_expansion *expansion, struct directive *e, const char *name,
+                          const char *value)
 {
-        const char **word = arena_alloc(&x->importer->im->arena, (e->count + 2) * sizeof(*word));
+        const char **word = arena_alloc(&expansion->importer->im->arena, (e->count + 2) * sizeof(*word));
 
         word[0] = e->word[0];
         word[1] = name;
@@ -38,16 +42,17 @@ static void set_attribute(struct cib_expansion *x, struct directive *e, const ch
         e->count += 2;
 }
 
-/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->copies_left`. The budget is
+/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `expansion->copies_left`. The budget is
  * not enforced here. Callers test it before they start an expansion, so that no copy is left incomplete. */
-static struct directive *copy_element(struct cib_expansion *x, const struct directive *from,
+static struct directive *copy_element(struct cib_expansion *expansion, const struct directive *from,
                                       struct directive *in)
 {
-        struct directive *e = directive_new(x->importer->im, in, from->location, from->count, from->word);
+        struct directive *e =
+                directive_new(expansion->importer->im, in, from->location, from->count, from->word);
 
-        x->copies_left--;
+        expansion->copies_left--;
         for (const struct directive *c = from->first; c; c = c->next)
-                copy_element(x, c, e);
+                copy_element(expansion, c, e);
         return e;
 }
 
@@ -60,10 +65,10 @@ static bool can_copy_element(const struct directive *source, const struct direct
         return source != NULL;
 }
 
-static void resolve_reference(struct cib_expansion *x, struct directive *e)
+static void resolve_reference(struct cib_expansion *expansion, struct directive *e)
 {
         const struct directive *target =
-                find_element_by_id(x, directive_word(e, 0), element_attribute(e, "id-ref"));
+                find_element_by_id(expansion, directive_word(e, 0), element_attribute(e, "id-ref"));
         const char *name = element_attribute(e, "name");
 
         if (!can_copy_element(target, e) || e->first)
@@ -71,9 +76,9 @@ static void resolve_reference(struct cib_expansion *x, struct directive *e)
         e->word = target->word;
         e->count = target->count;
         if (*name)
-                set_attribute(x, e, "name", name);
+                set_attribute(expansion, e, "name", name);
         for (const struct directive *c = target->first; c; c = c->next)
-                copy_element(x, c, e);
+                copy_element(expansion, c, e);
 }
 
 static bool has_operation(const struct directive *operations, const struct directive *op)
@@ -87,60 +92,60 @@ static bool has_operation(const struct directive *operations, const struct direc
 
 /* Copies the template's definitions into the resource. The resource's own values come first, and therefore
  * take precedence. */
-static void apply_template(struct cib_expansion *x, struct directive *e)
+static void apply_template(struct cib_expansion *expansion, struct directive *e)
 {
         static const char *const inherited[] = {"class", "provider", "type"};
         const struct directive *template =
-                find_element_by_id(x, "template", element_attribute(e, "template"));
+                find_element_by_id(expansion, "template", element_attribute(e, "template"));
         struct directive *operations = directive_lookup(e, "operations");
 
         if (!can_copy_element(template, e))
                 return;
-        for (size_t i = 0; i < sizeof(inherited) / sizeof(inherited[0]); i++)
-                set_attribute(x, e, inherited[i], element_attribute(template, inherited[i]));
-        set_attribute(x, e, "template", "");
+        for (size_t i = 0; i < ARRAY_SIZE(inherited); i++)
+                set_attribute(expansion, e, inherited[i], element_attribute(template, inherited[i]));
+        set_attribute(expansion, e, "template", "");
         for (const struct directive *c = template->first; c; c = c->next) {
                 if (!operations || !element_has_name(c, "operations")) {
-                        copy_element(x, c, e);
+                        copy_element(expansion, c, e);
                         continue;
                 }
                 for (const struct directive *op = c->first; op; op = op->next)
                         if (!has_operation(operations, op))
-                                copy_element(x, op, operations);
+                                copy_element(expansion, op, operations);
         }
 }
 
 /* Adds the colocation and the order that the meta attribute 'container' implies. */
-static void add_container_constraints(struct cib_expansion *x, struct directive *e)
+static void add_container_constraints(struct cib_expansion *expansion, struct directive *e)
 {
         const char *id = element_attribute(e, "id"),
                    *container = element_nvpair_value(e, "meta_attributes", "container");
         const char *const words[][7] = {{"rsc_colocation", "id", id, "rsc", id, "with-rsc", container},
                                         {"rsc_order", "id", id, "first", container, "then", id}};
 
-        for (size_t i = 0; container && i < sizeof(words) / sizeof(words[0]); i++)
-                directive_new(x->importer->im, x->importer->root, e->location,
+        for (size_t i = 0; container && i < ARRAY_SIZE(words); i++)
+                directive_new(expansion->importer->im, expansion->importer->root, e->location,
                               sizeof(words[i]) / sizeof(words[i][0]),
-                              memcpy(arena_alloc(&x->importer->im->arena, sizeof(words[i])), words[i],
+                              memcpy(arena_alloc(&expansion->importer->im->arena, sizeof(words[i])), words[i],
                                      sizeof(words[i])));
 }
 
 void pcm_expand_definitions(struct pcm_importer *p)
 {
-        struct cib_expansion x = {p, {.arena = &p->im->arena}, COPIED_ELEMENTS_MAX};
+        struct cib_expansion expansion = {p, {.arena = &p->im->arena}, COPIED_ELEMENTS_MAX};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (*element_attribute(e, "id"))
                         arena_map_put(
-                                &x.by_id,
+                                &expansion.by_id,
                                 arena_format(&p->im->arena, "%s %s", e->word[0], element_attribute(e, "id")),
                                 e);
-        for (struct directive *e = p->root; e && x.copies_left > 0; e = element_next(p->root, e))
-                resolve_reference(&x, e);
-        for (struct directive *e = p->root; e && x.copies_left > 0; e = element_next(p->root, e))
+        for (struct directive *e = p->root; e && expansion.copies_left > 0; e = element_next(p->root, e))
+                resolve_reference(&expansion, e);
+        for (struct directive *e = p->root; e && expansion.copies_left > 0; e = element_next(p->root, e))
                 if (element_has_name(e, "primitive")) {
-                        apply_template(&x, e);
-                        add_container_constraints(&x, e);
+                        apply_template(&expansion, e);
+                        add_container_constraints(&expansion, e);
                 }
 }
 
@@ -175,20 +180,20 @@ static int location_selects_resource(const struct pcm_importer *p, const struct 
 /* Replaces a location constraint for several resources with one copy for each top-level resource that it
  * selects. The original is disabled by clearing its name and attributes. If the constraint cannot be
  * expanded, the original stays in place. */
-static void expand_location(struct cib_expansion *x, struct directive *e)
+static void expand_location(struct cib_expansion *expansion, struct directive *e)
 {
-        for (const struct pcm_top_resource *top = x->importer->unit; top; top = top->next) {
-                int selected = location_selects_resource(x->importer, e, top);
-                if (selected < 0 || --x->copies_left < 0)
+        for (const struct pcm_top_resource *top = expansion->importer->unit; top; top = top->next) {
+                int selected = location_selects_resource(expansion->importer, e, top);
+                if (selected < 0 || --expansion->copies_left < 0)
                         return;
                 if (!selected)
                         continue;
                 struct directive *single =
-                        directive_new(x->importer->im, e->parent, e->location, e->count, e->word);
-                set_attribute(x, single, "rsc", top->id);
+                        directive_new(expansion->importer->im, e->parent, e->location, e->count, e->word);
+                set_attribute(expansion, single, "rsc", top->id);
                 for (const struct directive *rule = e->first; rule; rule = rule->next)
                         if (element_has_name(rule, "rule"))
-                                copy_element(x, rule, single);
+                                copy_element(expansion, rule, single);
         }
         e->count = 0;
         directive_mark_all_used(e);
@@ -196,10 +201,10 @@ static void expand_location(struct cib_expansion *x, struct directive *e)
 
 void pcm_expand_locations(struct pcm_importer *p)
 {
-        struct cib_expansion x = {.importer = p, .copies_left = COPIED_ELEMENTS_MAX};
+        struct cib_expansion expansion = {.importer = p, .copies_left = COPIED_ELEMENTS_MAX};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_has_name(e, "rsc_location") && !*element_attribute(e, "rsc") &&
                     (*element_attribute(e, "rsc-pattern") || directive_lookup(e, "resource_set")))
-                        expand_location(&x, e);
+                        expand_location(&expansion, e);
 }

@@ -34,7 +34,7 @@ static const char *read_sbd_setting(struct pcm_importer *p, const char *name)
         char *text = p->sbd_file ? import_read_file(p->im, p->sbd_file) : NULL;
         for (char *line; text && (line = strsep(&text, "\n"));) {
                 line += strspn(line, " \t");
-                if (strncmp(line, name, strlen(name)) != 0 || line[strlen(name)] != '=')
+                if (!text_starts_with(line, name) || line[strlen(name)] != '=')
                         continue;
                 line += strlen(name) + 1;
                 bool quoted = *line == '"' || *line == '\'';
@@ -157,7 +157,7 @@ static const char *find_fence_agent(struct pcm_importer *p, const struct directi
                         p, e,
                         "fence_rcd_serial can only reset a node, but haven requires a fence agent "
                         "that can power a node off");
-        else if (strncmp(type, "fence_", 6) == 0 && strcmp(type, "fence_legacy") != 0)
+        else if (text_starts_with(type, "fence_") && strcmp(type, "fence_legacy") != 0)
                 return type;
         else if (strcmp(type, "external/ipmi") == 0)
                 return "fence_ipmilan";
@@ -441,7 +441,7 @@ static void convert_device_parameter(struct pcm_importer *p, struct import_item 
                     name,
                     "pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout"))
                 return;
-        if (strncmp(name, "pcmk_", 5) == 0 || action)
+        if (text_starts_with(name, "pcmk_") || action)
                 import_add_remark(
                         p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
                         "parameter %.60s of fence device %s: %s", name, d->id,

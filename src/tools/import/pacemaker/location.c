@@ -2,8 +2,9 @@
  * node list. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
+
 #include <math.h>
-#include <string.h>
 
 static void add_score(struct pcm_top_resource *top, int node, double score)
 {
@@ -24,7 +25,7 @@ static bool is_for_promoted_role(const struct directive *e, const struct directi
 bool pcm_is_non_first_member(const struct pcm_top_resource *top, const char *id)
 {
         for (const struct pcm_member *m = top->member ? top->member->next : NULL; m; m = m->next)
-                if (strcmp(element_attribute(m->element, "id"), id) == 0)
+                if (element_has_value(m->element, "id", id))
                         return true;
         return false;
 }
@@ -92,7 +93,7 @@ static void apply_location_constraint(struct pcm_importer *p, const struct direc
                 return;
         }
         top->has_location = true;
-        if (strncmp(element_attribute(e, "id"), "cli-", 4) == 0)
+        if (text_starts_with(element_attribute(e, "id"), "cli-"))
                 import_add_remark(
                         p->im, REMARK_CHANGED, e->location, NULL,
                         "the constraint %.100s was left behind by a manual move or ban in Pacemaker, and is now part of the group's "

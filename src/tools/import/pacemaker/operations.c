@@ -9,7 +9,7 @@
 
 static bool operation_has_name(const struct directive *op, const char *name)
 {
-        return strcmp(element_attribute(op, "name"), name) == 0;
+        return element_has_value(op, "name", name);
 }
 
 static struct directive *first_operation(struct directive *e)

@@ -2,6 +2,7 @@
  * ignored because it has no meaning for haven, or reported. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 
@@ -14,7 +15,7 @@
 static const char *find_nvpair_value(const struct directive *set, const char *name)
 {
         for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
-                if (element_has_name(pair, "nvpair") && strcmp(element_attribute(pair, "name"), name) == 0 &&
+                if (element_has_name(pair, "nvpair") && element_has_value(pair, "name", name) &&
                     !element_has_rule(pair->parent))
                         return element_attribute(pair, "value");
         return NULL;
@@ -232,7 +233,7 @@ static const char *node_attribute_remark_text(const struct pcm_importer *p, cons
                                ? "maintenance of a node is not a setting in haven; run 'haven maintenance node NODE on' instead"
                                : NULL;
         if (strcmp(name, "standby") == 0 || arena_map_get(&p->attributes, name) ||
-            strncmp(name, "master-", 7) == 0)
+            text_starts_with(name, "master-"))
                 return NULL;
         return "this node attribute was not copied, which matters only if a resource agent reads it; "
                "location rules that test the attribute were converted into the groups' 'nodes' settings";

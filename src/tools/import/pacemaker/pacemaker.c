@@ -1,9 +1,8 @@
 /* The main file of the Pacemaker importer. It collects the nodes and the top-level resources (primitives,
  * groups and clones), generates a haven group for each such resource, and calls the other files of this
  * directory in the required order. */
-#include "tools/import/pacemaker/pacemaker.h"
+#include "tools/import/import.h"
 
-#include "tools/import/pacemaker/audit.h"
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include "base/text.h"
@@ -96,7 +95,7 @@ static void collect_nodes(struct pcm_importer *p)
                 if (!element_has_name(e, "node") || !*name)
                         continue;
                 e->used = true;
-                if (strcmp(element_attribute(e, "type"), "remote") == 0) {
+                if (element_has_value(e, "type", "remote")) {
                         import_add_remark(
                                 p->im, REMARK_UNSAFE, e->location, NULL,
                                 "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
@@ -315,7 +314,7 @@ static const char *unsupported_resource_reason(const struct pcm_top_resource *to
         if (element_has_name(top->element, "bundle"))
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
         for (const struct pcm_member *m = top->promotable ? top->member : NULL; m; m = m->next)
-                if (strcmp(element_attribute(m->element, "class"), "ocf") != 0)
+                if (!element_has_value(m->element, "class", "ocf"))
                         return "haven supports a promotable clone only if the clone consists of OCF resources";
         if (!top->node_count)
                 return "no node of the new configuration satisfies its constraints and its utilization "

@@ -19,6 +19,7 @@ struct directive *element_next(const struct directive *root, struct directive *e
  * ("meta_attributes"), or NULL. */
 const char *element_nvpair_value(struct directive *resource, const char *in, const char *name);
 const char *element_parameter(struct directive *resource, const char *name);
+bool element_has_value(const struct directive *e, const char *attribute, const char *value);
 bool element_has_rule(const struct directive *set);
 bool element_has_name(const struct directive *e, const char *name);
 /* Returns whether the element is a group, a clone or a bundle. */
@@ -348,3 +349,6 @@ struct directive *pcm_disk_element(const struct pcm_disk *disk);
 /* If the path `device` refers to the DRBD device of `disk`, directly or through a udev link or alias, returns
  * the canonical path, such as /dev/drbd0. Otherwise returns NULL. */
 const char *pcm_canonical_drbd_device(const struct pcm_disk *disk, const char *device);
+
+/* audit.c */
+void pcm_audit_import(const struct pcm_importer *p);

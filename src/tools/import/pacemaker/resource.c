@@ -2,11 +2,11 @@
  * script or a service. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 #include "config/resource/ocf.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* Reports those parameters of the Pacemaker resource `e` that are lost because a built-in haven resource type
@@ -92,7 +92,7 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
                             text_list_contains("promotable,warm,optional,stopped", name) ||
                             import_find_item(r, name))
                                 continue;
-                        import_set_value(p->im, r, arena_strndup(&p->im->arena, name, strlen(name)), "%s",
+                        import_set_value(p->im, r, arena_strdup(&p->im->arena, name), "%s",
                                          element_parameter(e, name));
                         if (secret_is_sensitive_name(name)) {
                                 p->im->has_secret = true;
@@ -105,7 +105,7 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
                 }
         pcm_convert_operations(p, r, e);
         *ret_data |= agent_manages_data(p->im, agent, element_parameter(e, "fstype"));
-        if (strcmp(element_attribute(e, "provider"), "pacemaker") == 0)
+        if (element_has_value(e, "provider", "pacemaker"))
                 import_add_remark(
                         p->im, REMARK_CHANGED, e->location, r,
                         "agent %s is part of Pacemaker and might not work unless Pacemaker is running; test the "
@@ -123,7 +123,7 @@ static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_top
                    *directory = element_parameter(e, "directory"), *type = element_parameter(e, "fstype"),
                    *options = element_parameter(e, "options");
 
-        if (strcmp(element_attribute(e, "type"), "Filesystem") != 0 || !device || !directory)
+        if (!element_has_value(e, "type", "Filesystem") || !device || !directory)
                 return false;
         struct import_item *f = import_add_section(p->im, top->item, "filesystem", directory);
         import_set_value(p->im, f, "device", "%s", device);
@@ -170,8 +170,7 @@ static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resou
                                            import_unique_name(p->im, "script", element_attribute(e, "id")));
                 import_set_value(p->im, s, "command", "/etc/init.d/%s", type);
                 pcm_convert_operations(p, s, e);
-        } else if (strcmp(kind, "systemd") == 0 || strcmp(kind, "service") == 0 ||
-                   strcmp(kind, "upstart") == 0) {
+        } else if (TEXT_IS_ONE_OF(kind, "systemd", "service", "upstart")) {
                 pcm_convert_operations(p, import_add_section(p->im, group, "service", type), e);
         } else {
                 pcm_set_skip_reason(p, e, "resource class '%.30s' is not supported", kind);

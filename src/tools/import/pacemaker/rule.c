@@ -15,11 +15,6 @@
 #define NESTING_MAX      8
 #define PLAIN_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-static bool attribute_equals(const struct directive *e, const char *attribute, const char *value)
-{
-        return strcmp(element_attribute(e, attribute), value) == 0;
-}
-
 static const char *configured_node_attribute(const struct pcm_importer *p, int node, const char *name)
 {
         return element_parameter(p->node_element[node], name);
@@ -30,7 +25,7 @@ static bool is_conditional_attribute(const struct directive *node, const char *n
         for (const struct directive *set = node ? node->first : NULL; set; set = set->next)
                 for (const struct directive *pair = element_has_rule(set) ? set->first : NULL; pair;
                      pair = pair->next)
-                        if (attribute_equals(pair, "name", name))
+                        if (element_has_value(pair, "name", name))
                                 return true;
         return false;
 }
@@ -60,7 +55,7 @@ static bool find_node_attribute(const struct pcm_importer *p, int node, const ch
  * not numbers are compared as strings. */
 static double compare_numbers(const struct directive *x, const char *a, const char *b)
 {
-        bool integer = attribute_equals(x, "type", "integer");
+        bool integer = element_has_value(x, "type", "integer");
         char *end_a, *end_b;
         double first = integer ? (double)strtoll(a, &end_a, 10) : strtod(a, &end_a),
                second = integer ? (double)strtoll(b, &end_b, 10) : strtod(b, &end_b);
@@ -76,27 +71,27 @@ static int expression_matches(const struct pcm_importer *p, const struct directi
         const char *value, *wanted = element_attribute(x, "value");
         size_t accepts = 1;
 
-        if (!(attribute_equals(x, "value-source", "") || attribute_equals(x, "value-source", "literal")) ||
+        if (!(element_has_value(x, "value-source", "") || element_has_value(x, "value-source", "literal")) ||
             !find_node_attribute(p, node, element_attribute(x, "attribute"), &value))
                 return -1;
-        if (attribute_equals(x, "operation", "defined") || attribute_equals(x, "operation", "not_defined"))
-                return (value != NULL) == attribute_equals(x, "operation", "defined");
-        while (accepts < ARRAY_SIZE(operations) && !attribute_equals(x, "operation", operations[accepts]))
+        if (element_has_value(x, "operation", "defined") || element_has_value(x, "operation", "not_defined"))
+                return (value != NULL) == element_has_value(x, "operation", "defined");
+        while (accepts < ARRAY_SIZE(operations) && !element_has_value(x, "operation", operations[accepts]))
                 accepts++;
-        if (accepts == ARRAY_SIZE(operations) || attribute_equals(x, "type", "version"))
+        if (accepts == ARRAY_SIZE(operations) || element_has_value(x, "type", "version"))
                 return -1;
         if (!value)
-                return attribute_equals(x, "operation", "ne");
-        bool text = attribute_equals(x, "type", "")
-                            ? attribute_equals(x, "operation", "eq") || attribute_equals(x, "operation", "ne")
-                            : attribute_equals(x, "type", "string");
+                return element_has_value(x, "operation", "ne");
+        bool text = element_has_value(x, "type", "") ? element_has_value(x, "operation", "eq") ||
+                                                               element_has_value(x, "operation", "ne")
+                                                     : element_has_value(x, "type", "string");
         double difference = text ? (double)strcasecmp(value, wanted) : compare_numbers(x, value, wanted);
         return (accepts & (difference < 0 ? 1 : difference > 0 ? 4 : 2)) != 0;
 }
 
 static int rule_matches(const struct pcm_importer *p, const struct directive *rule, int node, int depth)
 {
-        int decisive = attribute_equals(rule, "boolean-op", "or"), result = !decisive;
+        int decisive = element_has_value(rule, "boolean-op", "or"), result = !decisive;
 
         if (!element_has_name(rule, "rule") || !rule->first || depth > NESTING_MAX)
                 return -1;
@@ -164,7 +159,7 @@ int pcm_fencing_level_matches(const struct pcm_importer *p, const struct directi
                 return pcm_pattern_matches(element_attribute(level, "target-pattern"), p->uname[node]);
         if (!find_node_attribute(p, node, name, &value))
                 return -1;
-        return value && attribute_equals(level, "target-value", value);
+        return value && element_has_value(level, "target-value", value);
 }
 
 int pcm_fencing_level_specificity(const struct directive *level)
@@ -189,7 +184,7 @@ const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct dir
 
         if (!x || x->next || !is_plain_name(name) || secret_is_sensitive_name(name) ||
             arena_map_get(&p->sensors, name) || *element_attribute(rule, "score-attribute") ||
-            !(attribute_equals(x, "type", "") || attribute_equals(x, "type", "string")))
+            !(element_has_value(x, "type", "") || element_has_value(x, "type", "string")))
                 return NULL;
         for (int n = 0; n < p->node_count; n++) {
                 const char *value = configured_node_attribute(p, n, name);
@@ -202,13 +197,13 @@ const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct dir
         }
         if (!stored || expression_matches(p, x, 0) < 0)
                 return NULL;
-        if (attribute_equals(x, "operation", negated ? "not_defined" : "defined"))
+        if (element_has_value(x, "operation", negated ? "not_defined" : "defined"))
                 return name;
         if (!is_plain_name(wanted) ||
-            !(attribute_equals(x, "operation", "eq") || attribute_equals(x, "operation", "ne")))
+            !(element_has_value(x, "operation", "eq") || element_has_value(x, "operation", "ne")))
                 return NULL;
         return arena_format(&p->im->arena, "%s%s%s", name,
-                            attribute_equals(x, "operation", "eq") != negated ? "=" : "!=", wanted);
+                            element_has_value(x, "operation", "eq") != negated ? "=" : "!=", wanted);
 }
 
 void pcm_add_condition(struct pcm_importer *p, struct import_item *group, const char *word,

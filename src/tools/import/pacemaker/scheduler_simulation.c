@@ -133,67 +133,68 @@ static bool is_better_node(const struct scheduler_run *r, const double *weight, 
  * or -1 if none is usable. */
 static int place_instance(struct scheduler_run *r, const struct pcm_top_resource *top, unsigned among)
 {
-        struct resource_placement *s = &r->placement[top->position];
+        struct resource_placement *placement = &r->placement[top->position];
         int best = -1;
 
         for (int n = 0; n < r->importer->node_count; n++)
-                if (among & ~s->running_on & 1U << n && s->weight[n] >= 0 &&
+                if (among & ~placement->running_on & 1U << n && placement->weight[n] >= 0 &&
                     top->load <= r->free_capacity[n] &&
-                    (best < 0 || is_better_node(r, s->weight, current_node(r, top), n, best)))
+                    (best < 0 || is_better_node(r, placement->weight, current_node(r, top), n, best)))
                         best = n;
         if (best < 0)
                 return -1;
-        s->instance_number[best] =
+        placement->instance_number[best] =
                 r->previous && r->previous[top->position].running_on & 1U << best
                         ? r->previous[top->position].instance_number[best]
-                        : (r->previous ? NODES_MAX : 0) + __builtin_popcount(s->running_on);
-        s->running_on |= 1U << best;
-        r->count[best] += s->idle ? 0 : top->active_members;
-        r->free_capacity[best] -= s->idle ? 0 : top->load;
+                        : (r->previous ? NODES_MAX : 0) + __builtin_popcount(placement->running_on);
+        placement->running_on |= 1U << best;
+        r->count[best] += placement->idle ? 0 : top->active_members;
+        r->free_capacity[best] -= placement->idle ? 0 : top->load;
         return best;
 }
 
 static void choose_promoted_node(struct scheduler_run *r, struct pcm_top_resource *top)
 {
-        struct resource_placement *s = &r->placement[top->position];
+        struct resource_placement *placement = &r->placement[top->position];
 
         for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary)
                 if (c->dependent_promoted)
-                        apply_colocation(r, c, s->weight);
+                        apply_colocation(r, c, placement->weight);
         for (int n = 0; n < r->importer->node_count; n++) {
-                int best = s->active;
-                if (!(s->running_on & 1U << n) || s->weight[n] < 0)
+                int best = placement->active;
+                if (!(placement->running_on & 1U << n) || placement->weight[n] < 0)
                         continue;
-                if (best < 0 || s->weight[n] > s->weight[best] ||
-                    (s->weight[n] == s->weight[best] && best != current_node(r, top) &&
-                     (n == current_node(r, top) || s->instance_number[n] < s->instance_number[best])))
-                        s->active = n;
+                if (best < 0 || placement->weight[n] > placement->weight[best] ||
+                    (placement->weight[n] == placement->weight[best] && best != current_node(r, top) &&
+                     (n == current_node(r, top) ||
+                      placement->instance_number[n] < placement->instance_number[best])))
+                        placement->active = n;
         }
 }
 
 static void place_resource(struct scheduler_run *r, struct pcm_top_resource *top)
 {
-        struct resource_placement *s = &r->placement[top->position];
+        struct resource_placement *placement = &r->placement[top->position];
 
-        if (s->visited)
+        if (placement->visited)
                 return;
-        *s = (struct resource_placement){
+        *placement = (struct resource_placement){
                 .visited = true, .active = -1, .idle = top->stopped || top->unmanaged};
         for (int n = 0; n < r->importer->node_count; n++)
-                s->weight[n] = top->promotable && !(r->absent & 1U << n)
-                                       ? add_scores(top->score[n], PROMOTION_SCORE)
-                                       : base_node_score(r, top, n);
+                placement->weight[n] = top->promotable && !(r->absent & 1U << n)
+                                               ? add_scores(top->score[n], PROMOTION_SCORE)
+                                               : base_node_score(r, top, n);
         for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary) {
                 place_resource(r, c->primary);
-                s->idle |= c->score == INFINITY && r->placement[c->primary->position].idle;
+                placement->idle |= c->score == INFINITY && r->placement[c->primary->position].idle;
                 if (!c->dependent_promoted &&
                     (c->score == INFINITY || !r->placement[c->primary->position].idle))
-                        apply_colocation(r, c, s->weight);
+                        apply_colocation(r, c, placement->weight);
         }
         r->importer->visit_id++;
-        merge_dependent_scores(r, top, top, 1, s->weight);
+        merge_dependent_scores(r, top, top, 1, placement->weight);
         if (!top->promotable && !top->everywhere) {
-                s->active = place_instance(r, top, ~0U);
+                placement->active = place_instance(r, top, ~0U);
                 return;
         }
         unsigned running = r->previous ? r->previous[top->position].running_on : 0;
@@ -257,20 +258,20 @@ static void build_node_list(const struct pcm_importer *p, struct pcm_top_resourc
                             const struct resource_placement *healthy,
                             const struct resource_placement *const *without)
 {
-        const struct resource_placement *s = &healthy[top->position];
+        const struct resource_placement *placement = &healthy[top->position];
         unsigned usable = 0, spare = 0;
 
         for (int n = 0; n < p->node_count; n++) {
                 usable |= top->score[n] >= 0 ? 1U << n : 0;
                 spare |= without[n][top->position].running_on;
         }
-        append_node(top, s->active);
-        if (s->active >= 0)
-                append_node(top, without[s->active][top->position].active);
-        append_nodes_by_weight(p, top, s->weight, s->running_on);
+        append_node(top, placement->active);
+        if (placement->active >= 0)
+                append_node(top, without[placement->active][top->position].active);
+        append_nodes_by_weight(p, top, placement->weight, placement->running_on);
         if (top->everywhere || top->promotable)
-                append_nodes_by_weight(p, top, s->weight, spare);
-        append_nodes_by_weight(p, top, s->weight, usable | spare);
+                append_nodes_by_weight(p, top, placement->weight, spare);
+        append_nodes_by_weight(p, top, placement->weight, usable | spare);
 }
 
 /* Sets `top->placement_warning` to describe the first predicted behavior of Pacemaker that an ordered list of
@@ -280,14 +281,14 @@ static void find_placement_deviation(const struct pcm_importer *p, struct pcm_to
                                      const struct resource_placement *healthy,
                                      const struct resource_placement *const *without, unsigned standby)
 {
-        const struct resource_placement *s = &healthy[top->position];
+        const struct resource_placement *placement = &healthy[top->position];
         int usable = 0;
 
         for (int i = 0; i < top->node_count; i++)
                 usable += !(standby & 1U << top->node[i]);
         if (!usable)
                 return;
-        if (top->everywhere ? !s->running_on : s->active < 0) {
+        if (top->everywhere ? !placement->running_on : placement->active < 0) {
                 top->placement_warning =
                         "Pacemaker would find no node for the resource even with all nodes online";
                 return;
@@ -302,11 +303,11 @@ static void find_placement_deviation(const struct pcm_importer *p, struct pcm_to
                                                : isinf(c->score) &&
                                                          without[n][c->primary->position].active == to &&
                                                          !c->primary->everywhere;
-                if (n != s->active && to >= 0 && to != s->active && !yields)
+                if (n != placement->active && to >= 0 && to != placement->active && !yields)
                         top->placement_warning = arena_format(
                                 &p->im->arena,
                                 "if node %s fails, Pacemaker would move the resource from %s to %s",
-                                p->node[n], p->node[s->active], p->node[to]);
+                                p->node[n], p->node[placement->active], p->node[to]);
                 else if (to < 0 && usable > 1 && !yields)
                         top->placement_warning = arena_format(
                                 &p->im->arena, "if node %s fails, Pacemaker would stop the resource",
@@ -314,12 +315,12 @@ static void find_placement_deviation(const struct pcm_importer *p, struct pcm_to
         }
 }
 
-static bool has_equal_weights(const struct pcm_top_resource *top, const struct resource_placement *s)
+static bool has_equal_weights(const struct pcm_top_resource *top, const struct resource_placement *placement)
 {
         for (int i = 0; i < top->node_count && (!top->everywhere || top->clone_max < top->node_count); i++)
                 for (int k = 0; k < i; k++)
-                        if (s->weight[top->node[i]] >= 0 &&
-                            s->weight[top->node[i]] == s->weight[top->node[k]])
+                        if (placement->weight[top->node[i]] >= 0 &&
+                            placement->weight[top->node[i]] == placement->weight[top->node[k]])
                                 return true;
         return false;
 }

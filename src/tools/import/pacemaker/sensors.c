@@ -16,8 +16,7 @@ static const char *parameter_or_default(struct directive *e, const char *name, c
 
 static bool is_ocf_agent(const struct directive *e, const char *type)
 {
-        return strcmp(element_attribute(e, "class"), "ocf") == 0 &&
-               strcmp(element_attribute(e, "type"), type) == 0;
+        return element_has_value(e, "class", "ocf") && element_has_value(e, "type", type);
 }
 
 static bool is_ping_agent(const struct directive *e)
@@ -40,25 +39,25 @@ struct pingd_settings {
         int multiplier;
 };
 
-static void parse_respawn_line(char *line, struct pingd_settings *d)
+static void parse_respawn_line(char *line, struct pingd_settings *pingd)
 {
         const char *before = "";
 
         for (char *save = NULL, *w = strtok_r(line, LIST_SEPARATORS, &save); w;
              before = w, w = strtok_r(NULL, LIST_SEPARATORS, &save))
-                if (strcmp(basename(w), "pingd") == 0 && !d->attribute)
-                        *d = (struct pingd_settings){"pingd", 1};
-                else if (d->attribute && strcmp(before, "-m") == 0)
-                        d->multiplier = atoi(w);
-                else if (d->attribute && strcmp(before, "-a") == 0)
-                        d->attribute = w;
+                if (strcmp(basename(w), "pingd") == 0 && !pingd->attribute)
+                        *pingd = (struct pingd_settings){"pingd", 1};
+                else if (pingd->attribute && strcmp(before, "-m") == 0)
+                        pingd->multiplier = atoi(w);
+                else if (pingd->attribute && strcmp(before, "-a") == 0)
+                        pingd->attribute = w;
 }
 
 static struct pingd_settings read_ha_cf_ping_settings(struct pcm_importer *p)
 {
         char *text = p->heartbeat_file ? import_read_file(p->im, p->heartbeat_file) : NULL;
         struct arena_string hosts = {.arena = &p->im->arena};
-        struct pingd_settings d = {0};
+        struct pingd_settings pingd = {0};
 
         for (char *line; text && (line = strsep(&text, "\n"));) {
                 line[strcspn(line, "#")] = '\0';
@@ -66,11 +65,11 @@ static struct pingd_settings read_ha_cf_ping_settings(struct pcm_importer *p)
                 const char *keyword = strsep(&line, LIST_SEPARATORS);
                 if (line && strcmp(keyword, "ping") == 0)
                         arena_string_append(&hosts, "%s ", line);
-                else if (line && strcmp(keyword, "respawn") == 0 && !d.attribute)
-                        parse_respawn_line(line, &d);
+                else if (line && strcmp(keyword, "respawn") == 0 && !pingd.attribute)
+                        parse_respawn_line(line, &pingd);
         }
         p->ping_hosts = hosts.text ? hosts.text : "";
-        return d;
+        return pingd;
 }
 
 /* --- the value of each attribute on a healthy node --- */
@@ -185,9 +184,9 @@ void pcm_convert_sensor(struct pcm_importer *p, struct directive *e)
 
 void pcm_collect_sensors(struct pcm_importer *p)
 {
-        struct pingd_settings d = read_ha_cf_ping_settings(p);
+        struct pingd_settings pingd = read_ha_cf_ping_settings(p);
 
-        if (d.attribute && add_ping_attribute(p, d.attribute, p->ping_hosts, d.multiplier))
+        if (pingd.attribute && add_ping_attribute(p, pingd.attribute, p->ping_hosts, pingd.multiplier))
                 add_ping_checks(p, NULL, p->ping_hosts);
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
                 if (!element_has_name(e, "primitive") || !element_is_sensor(e))

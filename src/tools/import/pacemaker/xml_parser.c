@@ -5,6 +5,7 @@
 
 #ifdef HAVE_EXPAT
 #include "base/compat/expat_compat.h"
+#include "base/text.h"
 
 #include <dlfcn.h>
 
@@ -52,7 +53,7 @@ static bool load_libexpat(struct expat_functions *e)
                 {EXPAT_LINE_NUMBER_NAME, (void **)&e->line},
         };
 
-        for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(wanted); i++)
                 if (!library || !(*wanted[i].to = dlsym(library, wanted[i].name)))
                         return false;
         return true;
@@ -72,9 +73,9 @@ static void on_element_start(void *user, const char *name, const char **attribut
         while (attributes[count])
                 count++;
         const char **word = arena_alloc(a, (count + 1) * sizeof(*word));
-        word[0] = arena_strndup(a, name, strlen(name));
+        word[0] = arena_strdup(a, name);
         for (size_t i = 0; i < count; i++)
-                word[i + 1] = arena_strndup(a, attributes[i], strlen(attributes[i]));
+                word[i + 1] = arena_strdup(a, attributes[i]);
         x->current = directive_new(x->im, x->current,
                                    (struct input_location){x->path, (int)x->expat->line(x->parser)},
                                    count + 1, word);

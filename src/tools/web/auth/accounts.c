@@ -117,7 +117,7 @@ const char *web_account_find_by_token(const char *token)
 
 static bool password_matches(const char *hash, const char *password)
 {
-        if (strncmp(hash, "$argon2", 7) == 0)
+        if (text_starts_with(hash, "$argon2"))
                 return crypto_pwhash_str_verify(hash, password, strlen(password)) == 0;
         const char *again = crypt(password, hash);
         return again && again[0] != '*' && strlen(again) == strlen(hash) &&
@@ -131,7 +131,7 @@ static const char *get_password_hash(const char *name, char made[static crypto_p
 {
         const struct web_account *account = find_account(name);
 
-        if (account && strncmp(account->hash, ACCOUNT_TOKEN_SCHEME, strlen(ACCOUNT_TOKEN_SCHEME)) != 0)
+        if (account && !text_starts_with(account->hash, ACCOUNT_TOKEN_SCHEME))
                 return account->hash;
         return crypto_pwhash_str(made, "", 0, 2, 19 << 20) == 0 ? "*" : "";
 }

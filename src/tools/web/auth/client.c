@@ -2,6 +2,7 @@
  * a configured proxy. */
 #include "tools/web/auth/client.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -77,8 +78,7 @@ static enum MHD_Result parse_forwarding_header(void *user, enum MHD_ValueKind ki
         struct forwarding_headers *h = user;
 
         h->any_forwarded |= strncasecmp(name, "X-Forwarded-", 12) == 0 ||
-                            strcasecmp(name, "Forwarded") == 0 || strcasecmp(name, "X-Real-IP") == 0 ||
-                            strcasecmp(name, "Via") == 0;
+                            TEXT_IS_ONE_OF_NOCASE(name, "Forwarded", "X-Real-IP", "Via");
         if (!value)
                 return MHD_YES;
         if (strcasecmp(name, "X-Forwarded-For") == 0)

@@ -3,6 +3,7 @@
 #include "tools/web/auth/secrets.h"
 
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/system/privilege.h"
 
 #include <errno.h>
@@ -10,7 +11,6 @@
 #include <linux/capability.h>
 #include <poll.h>
 #include <stdbool.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -49,12 +49,10 @@ static bool file_stamps_equal(const struct file_stamp *a, const struct file_stam
 
 static size_t read_file(const char *path, struct secret_update *update)
 {
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         ssize_t n = fd == -1 ? -1 : read(fd, update->text, sizeof(update->text));
 
         update->error = n == -1 ? errno : n > SECRET_SIZE_MAX ? EFBIG : 0;
-        if (fd != -1)
-                close(fd);
         return update->error ? 0 : (size_t)n;
 }
 

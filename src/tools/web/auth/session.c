@@ -4,6 +4,7 @@
 
 #include "base/instant.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/system/boot_id.h"
 #include "base/text.h"
 #include "state/paths.h"
@@ -121,7 +122,9 @@ struct web_session *web_session_find(const char *token)
         return NULL;
 }
 
-struct web_session *web_session_from_request(struct MHD_Connection *c)
+/* Returns the session that the request's cookie names, and restarts its idle timeout. Returns NULL if there
+ * is none, or if it has expired. */
+static struct web_session *web_session_from_request(struct MHD_Connection *c)
 {
         struct web_session *s =
                 web_session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie_name));
@@ -164,7 +167,7 @@ static const char *get_api_token(struct MHD_Connection *c)
         if (!value || strncasecmp(value, "Bearer ", 7) != 0)
                 return NULL;
         value += 7 + strspn(value + 7, " ");
-        return strncmp(value, ACCOUNT_TOKEN_PREFIX, strlen(ACCOUNT_TOKEN_PREFIX)) == 0 ? value : NULL;
+        return text_starts_with(value, ACCOUNT_TOKEN_PREFIX) ? value : NULL;
 }
 
 /* Logs a rejected token, with a rate limit. Unlike a wrong password, a wrong token is rejected without any

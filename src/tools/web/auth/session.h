@@ -24,9 +24,6 @@ void web_sessions_load(const char *run_dir);
 /* Creates a session for the account `name`. If all slots are in use, the least recently used session ends.
  * Never returns NULL. */
 struct web_session *web_session_create(const char *name);
-/* Returns the session that the request's cookie names, and restarts its idle timeout. Returns NULL if there
- * is none, or if it has expired. */
-struct web_session *web_session_from_request(struct MHD_Connection *c);
 /* Returns the session with this token, or NULL if it has ended. Does not restart the session's idle
  * timeout. */
 struct web_session *web_session_find(const char *token);

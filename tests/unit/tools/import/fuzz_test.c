@@ -1,12 +1,7 @@
 /* Files as no program writes them: each reader gets its examples with bytes, words and lines changed. The
  * same seed makes the same files, and one that ends the test stays in /tmp/haven-import-*. FUZZ_ROUNDS and
  * FUZZ_SEED ask for more than the few rounds of every day. */
-#include "tools/import/heartbeat/heartbeat.h"
 #include "tools/import/import.h"
-#include "tools/import/keepalived/keepalived.h"
-#include "tools/import/ldirectord.h"
-#include "tools/import/mon/mon.h"
-#include "tools/import/pacemaker/pacemaker.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* The first step of `haven apply`: predicts whether the running groups could keep running, or start again, under
- * the new configuration. */
+/* The first step of `haven apply`: predicts how the new configuration affects each group, and whether the
+ * running groups could keep running or start again. */
 #pragma once
 
 #include "tools/admin/session.h"
@@ -15,3 +15,9 @@ json_t *admin_find_start_obstacles(const struct daemon_options *o, const json_t 
 bool admin_judge_start_obstacles(const struct admin_session *s, const struct config *fresh,
                                  const struct view *status, struct service_watch *watch,
                                  char why[static ADMIN_ERROR_SIZE]);
+
+/* Predicts what the new configuration `fresh` does to each group. Returns [{"group": NAME, "effect": EFFECT,
+ * "text": SENTENCE}, ...], where EFFECT is "added", "removed", "moves", "restarts" or "stays". `changed` is
+ * an object from havend that maps a group's name to an array with the names of its changed resources. */
+json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
+                              const json_t *changed);
