@@ -2,6 +2,7 @@
  * defaults. The values are parsed in keywords.c. */
 #include "resource/director/ldirectord/parser_internal.h"
 
+#include "base/array.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "resource/director/ldirectord/parse_address.h"
@@ -15,6 +16,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define HASH_NONFATAL_OOM 1 /* A failed insertion leaves `hh.tbl` NULL instead of exiting. */
+#include <uthash.h>
 
 static const struct {
         uint16_t port;
@@ -45,52 +49,45 @@ static const struct ldirectord_keyword *find_keyword(const char *line, unsigned 
 
 /* --- services --- */
 
-static bool has_same_key(const struct ldirectord_service *a, const struct ldirectord_service *b)
+struct seen_service {
+        char key[IP_TEXT_SIZE + 32];
+        int line;
+        UT_hash_handle hh;
+};
+
+/* Records the service's key. Returns 0, -ENOMEM, or -EINVAL if an earlier service has the same key. */
+static int remember_service(struct ldirectord_parser *parser, const struct ldirectord_service *s)
 {
-        if (a->mark || b->mark)
-                return a->mark == b->mark && a->family == b->family;
-        return ip_equal(&a->ip, &b->ip) && a->port == b->port && a->protocol == b->protocol;
-}
+        struct seen_service seen = {.line = s->line}, *entry;
+        char ip[IP_TEXT_SIZE];
 
-static size_t hash_key(const struct ldirectord_service *s)
-{
-        uint64_t digest = s->mark ? s->mark : ((uint64_t)s->port << 8 | s->protocol);
-
-        for (size_t i = 0; !s->mark && i < ip_size(&s->ip); i++)
-                digest = (digest ^ s->ip.bytes[i]) * UINT64_C(0x100000001b3); /* FNV-1a */
-        return (size_t)(digest ^ digest >> 32);
-}
-
-/* Returns the hash slot of the service with the same key as `s`, or the empty slot where `s` belongs. */
-static size_t *find_hash_slot(const struct ldirectord_parser *parser, const struct ldirectord_service *s)
-{
-        size_t at = hash_key(s) & (parser->slot_count - 1);
-
-        while (parser->slot[at] && !has_same_key(&parser->file->service[parser->slot[at] - 1], s))
-                at = (at + 1) & (parser->slot_count - 1);
-        return &parser->slot[at];
-}
-
-/* Doubles the capacity of the service array, and rebuilds the hash table. */
-static int grow_service_table(struct ldirectord_parser *parser)
-{
-        struct ldirectord_file *f = parser->file;
-        size_t capacity = parser->capacity ? 2 * parser->capacity : 16,
-               *slot = calloc(2 * capacity, sizeof(*slot));
-        struct ldirectord_service *grown = slot ? reallocarray(f->service, capacity, sizeof(*grown)) : NULL;
-
-        if (!grown) {
-                free(slot);
+        if (s->mark)
+                text_format(seen.key, sizeof(seen.key), "mark %u %u", s->mark, s->family);
+        else
+                text_format(seen.key, sizeof(seen.key), "%s %u %u", ip_format(&s->ip, ip), s->port,
+                            s->protocol);
+        HASH_FIND_STR(parser->seen, seen.key, entry);
+        if (entry)
+                return ldirectord_set_error(parser, "duplicate virtual server, see line %d", entry->line);
+        if (!(entry = malloc(sizeof(*entry))))
                 return -ENOMEM;
+        *entry = seen;
+        HASH_ADD_STR(parser->seen, key, entry);
+        if (entry->hh.tbl)
+                return 0;
+        free(entry);
+        return -ENOMEM;
+}
+
+static void forget_services(struct ldirectord_parser *parser)
+{
+        struct seen_service *entry = parser->seen;
+
+        HASH_CLEAR(hh, parser->seen);
+        for (struct seen_service *next; entry; entry = next) {
+                next = entry->hh.next;
+                free(entry);
         }
-        free(parser->slot);
-        f->service = grown;
-        parser->capacity = capacity;
-        parser->slot = slot;
-        parser->slot_count = 2 * capacity;
-        for (size_t i = 0; i < f->service_count; i++)
-                *find_hash_slot(parser, &f->service[i]) = i + 1;
-        return 0;
 }
 
 static int open_service_section(struct ldirectord_parser *parser, const char *value, sa_family_t family)
@@ -100,7 +97,7 @@ static int open_service_section(struct ldirectord_parser *parser, const char *va
         char why[LDIRECTORD_ERROR_SIZE] = "";
         struct ldirectord_address_context at;
 
-        if (f->service_count == parser->capacity && grow_service_table(parser) < 0)
+        if (!ARRAY_RESERVE(f->service, parser->capacity, f->service_count + 1))
                 return -ENOMEM;
         s = &f->service[f->service_count++];
         *s = (struct ldirectord_service){
@@ -153,12 +150,7 @@ static int close_service_section(struct ldirectord_parser *parser)
         parser->line = s->line;
         set_default_service_type(s);
         parser->service = NULL;
-        size_t *slot = find_hash_slot(parser, s);
-        if (*slot)
-                return ldirectord_set_error(parser, "duplicate virtual server, see line %d",
-                                            parser->file->service[*slot - 1].line);
-        *slot = parser->file->service_count;
-        return 0;
+        return remember_service(parser, s);
 }
 
 static int parse_global_line(struct ldirectord_parser *parser, const char *line)
@@ -363,7 +355,7 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
                 error = close_service_section(&parser);
         if (!error)
                 error = apply_defaults_to_services(&parser);
-        free(parser.slot);
+        forget_services(&parser);
         free(parser.fallback);
         return error;
 }

@@ -38,9 +38,8 @@ extern const size_t ldirectord_keyword_count;
 
 struct ldirectord_parser {
         struct ldirectord_file *file;
-        size_t capacity;   /* capacity of file->service */
-        size_t *slot;      /* hash table of services by key; holds index + 1, or 0 if empty */
-        size_t slot_count; /* size of `slot`, a power of two */
+        size_t capacity;           /* capacity of file->service */
+        struct seen_service *seen; /* hash table that detects duplicate services */
         const struct ldirectord_callbacks *lookup;
         /* The service whose `virtual` section is being parsed, or NULL outside a section. */
         struct ldirectord_service *service;
