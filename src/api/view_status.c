@@ -681,25 +681,9 @@ const char *view_packet_rejection_hint(const char *reason)
         static const struct {
                 const char *reason, *hint;
         } hints[] = {
-                {"stranger", "the sender's address does not belong to any configured node"},
-                {"not haven", "a program other than haven sends packets to the heartbeat port"},
-                {"future version", "the sender runs a newer release of haven; upgrade this node"},
-                {"other cluster", "the sender has a different cluster name"},
-                {"unknown key", "the sender uses a different cluster key; all nodes need the same key file"},
-                {"broken seal", "authentication failed: a different cluster key, or a damaged packet"},
-                {"bad document",
-                 "the packet contains invalid cluster state data; check that both nodes run compatible haven releases"},
-                {"unknown section required",
-                 "the packet requires a feature that this release of haven lacks; upgrade this node"},
-                {"noise on the line", "a serial line delivered damaged data; check its cable and its speed"},
-                {"value out of range",
-                 "the packet contains an invalid value; check that both nodes run compatible haven releases"},
-                {"other membership",
-                 "the sender has a different list of nodes; use the same configuration on all nodes"},
-                {"not for us",
-                 "the packet is addressed to another node; check the node addresses in the sender's configuration"},
-                {"old incarnation",
-                 "the packet appears to date from before the sender's last restart; this is harmless if it is rare, and otherwise suggests that the sender has lost its state file"},
+#define PACKET_RESULT(result, name, hint) {name, hint},
+#include "net/heartbeat/packet_results.def"
+#undef PACKET_RESULT
         };
 
         for (size_t i = 0; i < ARRAY_SIZE(hints); i++)

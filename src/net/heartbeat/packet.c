@@ -34,27 +34,9 @@ enum {
 };
 
 static const char *const result_names[PACKET_RESULT_COUNT] = {
-        [PACKET_ACCEPTED] = "accepted",
-        [PACKET_UNKNOWN_ADDRESS] = "stranger",
-        [PACKET_NOISE] = "noise on the line",
-        [PACKET_TOO_SHORT] = "too short",
-        [PACKET_TOO_LONG] = "too long",
-        [PACKET_BAD_MAGIC] = "not haven",
-        [PACKET_FUTURE_VERSION] = "future version",
-        [PACKET_OTHER_CLUSTER] = "other cluster",
-        [PACKET_UNKNOWN_KEY] = "unknown key",
-        [PACKET_AUTH_FAILED] = "broken seal",
-        [PACKET_BAD_LENGTH] = "bad length",
-        [PACKET_BAD_VALUE] = "value out of range",
-        [PACKET_BAD_DOCUMENT] = "bad document",
-        [PACKET_UNKNOWN_SECTION] = "unknown section required",
-        [PACKET_NODE_LIST_MISMATCH] = "other membership",
-        [PACKET_FROM_SELF] = "from self",
-        [PACKET_UNKNOWN_SENDER] = "unknown sender",
-        [PACKET_WRONG_SENDER] = "wrong sender",
-        [PACKET_NOT_FOR_US] = "not for us",
-        [PACKET_OLD_INCARNATION] = "old incarnation",
-        [PACKET_REPLAYED] = "replayed",
+#define PACKET_RESULT(result, name, hint) [result] = (name),
+#include "net/heartbeat/packet_results.def"
+#undef PACKET_RESULT
 };
 
 const char *packet_result_name(enum packet_result refusal)
