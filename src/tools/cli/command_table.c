@@ -89,7 +89,7 @@ const struct command cli_commands[] = {
         {"files", "[DIRECTORY]", 0, 1,
          BIT(OPTION_JSON) | BIT(OPTION_FORCE) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_RECEIVER),
          "list quarantined files of mirrored directories",
-         "Lists the quarantined files on this node. haven quarantines (sets aside) a mirrored file in two\n"
+         "Lists the quarantined files on this node. haven quarantines a mirrored file in two\n"
          "cases: the file was changed here while another node was active, or this node failed before it\n"
          "had replicated a change to the file. haven never deletes quarantined files. For DRBD on LVM,\n"
          "lists the snapshots that hold changes that were never replicated.\n\n"
@@ -107,10 +107,9 @@ const struct command cli_commands[] = {
         {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR_GROUP) | RUN_AND_LOCK_OPTIONS,
          "run a command only while a group runs on this node",
          "Runs COMMAND if the group runs on this node. Before the group moves, COMMAND receives SIGTERM,\n"
-         "and the move waits until COMMAND has exited. If this node loses its lease (its time-limited\n"
-         "permission to run groups), COMMAND is killed before another node can start the group.\n"
-         "COMMAND gets the environment variables HAVEN_GROUP and HAVEN_TOKEN. HAVEN_TOKEN is a fencing\n"
-         "token: a number that increases each time a node takes over the group. Requires root.\n\n"
+         "and the move waits until COMMAND has exited. If this node loses its lease, COMMAND is killed\n"
+         "before another node can start the group. COMMAND gets the environment variables HAVEN_GROUP and\n"
+         "HAVEN_TOKEN, a number that increases each time a node takes over the group. Requires root.\n\n"
          "Exit status: the exit status of COMMAND; 124 if the group left this node;\n"
          "125 if COMMAND was not run.\n\n"
          "  haven run shop -- /usr/local/bin/send-invoices --all\n"
@@ -120,10 +119,8 @@ const struct command cli_commands[] = {
          "run a command while holding a cluster-wide lock",
          "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. Locks need no\n"
          "configuration. If the lock is already held, COMMAND is not run, unless --wait is given. If this\n"
-         "node loses its lease (its time-limited permission to run groups and hold locks), COMMAND is\n"
-         "killed before another node can acquire the lock. COMMAND gets the environment variables HAVEN_LOCK\n"
-         "and HAVEN_TOKEN. HAVEN_TOKEN is a fencing token: a number that increases each time the lock is\n"
-         "acquired.\n\n"
+         "node loses its lease, COMMAND is killed before another node can acquire the lock. COMMAND gets the\n"
+         "environment variables HAVEN_LOCK and HAVEN_TOKEN, a number that increases with each acquisition.\n\n"
          "Exit status: the exit status of COMMAND; 124 if the lock was lost; 125 if COMMAND was not run.\n\n"
          "  haven lock nightly -- /usr/local/bin/report --mail\n"
          "  haven lock --wait 300 schema -- ./migrate\n",
@@ -156,7 +153,7 @@ const struct command cli_commands[] = {
          "  haven enable @10.1.0.11\n",
          command_ack},
         {"lvs", "", 0, 0, BIT(OPTION_JSON), "show the state of the load balancers",
-         "Shows each virtual service of the directors (load balancers) on this node, with the weights,\n"
+         "Shows each virtual service of the directors on this node, with the weights,\n"
          "connections and health checks of its real servers. Also shows where the kernel's\n"
          "load-balancing table differs from what haven intends it to contain.\n\n"
          "  haven lvs\n"
@@ -280,8 +277,7 @@ const struct command cli_commands[] = {
          command_confirm_off},
         {"maintenance", "on|off [DURATION] [TEXT]", 1, 100, 0, "suspend or resume management of resources",
          "In maintenance mode, haven does not start, stop or move anything, even after a failure.\n"
-         "There are two exceptions, described in haven-maintenance(7): havend is stopped, or a node loses its\n"
-         "lease (its time-limited permission to run groups).\n"
+         "The exceptions are that havend is stopped or a node loses its lease; see haven-maintenance(7).\n"
          "Monitoring continues. With a duration, maintenance mode ends automatically. 'haven status'\n"
          "shows TEXT and the user who turned maintenance mode on.\n\n"
          "  haven maintenance on 2h \"new kernel\"\n"
@@ -452,13 +448,13 @@ const struct command cli_commands[] = {
          BIT(OPTION_CONFIG) | BIT(OPTION_FORCE) | BIT(OPTION_JSON) | BIT(OPTION_NODES),
          "initialize, inspect or test an arbiter disk",
          "DEVICE is a shared block device, or a file on a shared file system. Does not require havend.\n\n"
-         "  init      Initializes DEVICE as the arbiter disk (quorum tiebreaker). Run it once, on one node.\n"
+         "  init      Initializes DEVICE as the arbiter disk. Run it once, on one node.\n"
          "            A mounted device is always refused. A device that contains data is overwritten only\n"
          "            with --force.\n"
          "  show      Prints the records that each node has written.\n"
          "  measure   Measures the write and read latency, and compares it with the configured timeouts.\n"
          "            This is safe while the cluster is running.\n"
-         "  clear     Removes the pending poison pills (reset requests) for node NUMBER.\n\n"
+         "  clear     Removes the pending poison pills for node NUMBER.\n\n"
          "  haven disk init /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 -c haven.conf\n"
          "  haven disk show /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 --json\n",
          command_disk},

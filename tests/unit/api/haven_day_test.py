@@ -43,7 +43,7 @@ def test_check_says_what_a_takeover_costs_of_files(good, tmp_path):
     files.write_text(good.read_text() + "group site { nodes = {alpha, beta}  mirror /srv/www { loss = 2s } }\n"
                      "group tools { nodes = {alpha, beta}  everywhere = yes  process tool { command = /bin/true } }\n")
     said = haven("check", str(files)).stdout
-    assert ("mirror /srv/www: a switchover (planned move) loses no changes; "
+    assert ("mirror /srv/www: a switchover loses no changes; "
             "a failover can lose the changes of the last 2 s (setting 'loss');") in said
     assert "group tools: alpha, beta; runs on all of these nodes at the same time\n" in said
 

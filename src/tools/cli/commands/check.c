@@ -206,7 +206,7 @@ static void print_mirror_data_loss(const struct config_group *g)
         for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
                 if (g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
-                printf("  mirror %s: a switchover (planned move) loses no changes", g->resource[i].name);
+                printf("  mirror %s: a switchover loses no changes", g->resource[i].name);
                 print_text_and_duration("; a failover can lose the changes of the last ",
                                         g->resource[i].mirror.loss);
                 printf(" (setting 'loss'); the group does not fail over to a replica that lags by more than that\n");

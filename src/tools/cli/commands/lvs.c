@@ -55,7 +55,7 @@ enum cli_status command_lvs(const struct command *command, const struct argument
         } else {
                 lvs_print(lvs, stdout);
                 if (!lvs_has_directors(lvs))
-                        puts("the configuration has no director (IPVS load balancer) section");
+                        puts("the configuration has no director section");
         }
         json_decref(answer);
         return CLI_OK;
