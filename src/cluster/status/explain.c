@@ -125,6 +125,9 @@ void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *
         placement_build_query(c, &q);
         placement_compute(&q, p);
         enum group_state state = cluster_group_status(c, group, now, &reason);
+        /* The advice for these reasons is to run this command. */
+        if (reason.code == CODE_NO_ELIGIBLE_NODE || reason.code == CODE_NO_CAPACITY)
+                reason.text[state_reason_cause_length(&reason)] = '\0';
         text[0] = '\0';
         append_formatted(text, size, "group %s: %s%s%s\n", wanted->name, cluster_group_state_name(state),
                          reason.text[0] ? ", " : "", reason.text);

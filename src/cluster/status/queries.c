@@ -338,12 +338,12 @@ static bool explain_standby(const struct cluster *c, uint8_t g, struct state_rea
                 if (e == ELIGIBILITY_STANDBY && !node)
                         node = cluster_node_name(c, group->node[i]);
         }
-        if (node)
-                state_reason_set(
-                        r, CODE_NO_ELIGIBLE_NODE,
-                        "no node can run it now; see 'haven explain %s'; 'haven online %s' ends the standby of %s",
-                        group->name, node, node);
-        return node != NULL;
+        if (!node)
+                return false;
+        state_reason_set(r, CODE_NO_ELIGIBLE_NODE,
+                         "no node can run it now; 'haven online %s' ends the standby of %s", node, node);
+        state_reason_add_advice(r, "see 'haven explain %s'", group->name);
+        return true;
 }
 
 static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, const struct assignment *a,
@@ -383,8 +383,8 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
         if (p[g].reason == PLACEMENT_NO_NODE_READY && explain_not_ready(c, g, r))
                 return GROUP_STOPPED;
         if (p[g].reason == PLACEMENT_NO_CAPACITY) {
-                state_reason_set(r, CODE_NO_CAPACITY,
-                                 "no eligible node has capacity for it; see 'haven explain %s'", name);
+                state_reason_set(r, CODE_NO_CAPACITY, "no eligible node has capacity for it");
+                state_reason_add_advice(r, "see 'haven explain %s'", name);
                 return GROUP_STOPPED;
         }
         if (a->failed && c->settings->group[g].policy.on_failure == ON_FAILURE_STOP) {
@@ -406,9 +406,10 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                 state_reason_add_advice(r, "fix the cause, then run 'haven clear %s'", name);
                 return GROUP_FAILED;
         }
-        if (!explain_address_conflict(c, g, r))
-                state_reason_set(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'",
-                                 name);
+        if (!explain_address_conflict(c, g, r)) {
+                state_reason_set(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now");
+                state_reason_add_advice(r, "see 'haven explain %s'", name);
+        }
         return GROUP_STOPPED;
 }
 

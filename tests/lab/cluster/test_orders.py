@@ -65,6 +65,16 @@ def test_what_survives_counts_who_may_go_on(pair):
     wait_survives("can tolerate 1 more node failure", "")
 
 
+def test_explanation_does_not_refer_to_itself(pair):
+    c = pair()
+    for node in ("beta", "alpha"):
+        c.haven("standby", "--force", node)
+    c.wait_status(lambda s: s["groups"][0]["code"] == "no-eligible-node", "no node for the group")
+    assert "see 'haven explain web'" in c.haven("status").stdout
+    explanation = c.haven("explain", "web").stdout
+    assert "'haven online alpha'" in explanation and "haven explain" not in explanation, explanation
+
+
 def test_a_move_to_a_node_that_dies_on_the_way_has_failed(cluster):
     c = cluster(arbiter="none", service=None)
     dead = os.path.join(c.lab.directory, "beta-is-dead")
