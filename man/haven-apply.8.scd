@@ -108,6 +108,10 @@ and the devices that serve no other node from the main file, and applies the res
 If the result would be invalid, for example because an included file names the node, nothing is changed; edit the files yourself. An unknown
 node is not an error.
 
+Two nodes must remain, unless the removed node has already lost its vote through *haven confirm-off*. *--force* removes the node from the
+file anyway, but the node keeps its vote. To turn a pair into a single node, stop havend on both nodes, and disable it on the node that
+leaves. On the other node, delete that node and the arbiter from the file, run *haven init --force*, and start havend.
+
 # CHANGING THE ARBITER
 
 Set up the new arbiter, change the *arbiter* section, and run *haven apply*. No group moves. All nodes that stay in the cluster must be

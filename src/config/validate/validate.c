@@ -268,10 +268,11 @@ static void validate_arbiter(struct config_tree *t, const struct config *c)
         char text[IP_TEXT_SIZE];
 
         if (a->type != ARBITER_NONE && c->node_count % 2 && c->node_count)
-                config_error(t, a->place,
-                             "arbiter %s cannot be used with %zu nodes, because an odd number of nodes needs "
-                             "no tiebreaker and an extra vote would allow a tie; remove the arbiter section",
-                             config_arbiter_type_name(a->type), c->node_count);
+                config_error(
+                        t, a->place,
+                        "arbiter %s cannot be used with %zu node%s, because an odd number of nodes needs "
+                        "no tiebreaker and an extra vote would allow a tie; remove the arbiter section",
+                        config_arbiter_type_name(a->type), c->node_count, c->node_count == 1 ? "" : "s");
         for (size_t n = 0; a->type == ARBITER_FENCE && n < c->node_count; n++)
                 if (!config_can_fence(c, (int)n))
                         config_error(

@@ -126,6 +126,16 @@ def test_nodes_that_were_deleted_from_the_file_can_be_confirmed(cluster, prober)
     prober(c.address).wait_answer("alpha")
 
 
+def test_sole_voter_can_remove_all_lost_nodes(cluster):
+    c = cluster(nodes=3, arbiter="none")
+    c.start()
+    lose(c, "beta", "gamma")
+    follow(c, "alpha", "no-quorum", "confirm-off")
+    for remaining, name in ((2, "gamma"), (1, "beta")):
+        run_on(c, "alpha", "haven apply --remove-node " + name)
+        c.wait_status(lambda s: s["leader"] and len(s["nodes"]) == remaining and s["quorum"]["needed"] == 1, "the removal of " + name)
+
+
 def test_lost_nodes_can_be_removed_afterwards(cluster):
     c = cluster(nodes=3, arbiter="none")
     c.start()

@@ -84,6 +84,28 @@ def test_the_status_shows_a_pending_rollback(site):
     assert warned() == []
 
 
+@pytest.mark.parametrize("arbiter", ["ping", "none"])
+def test_removal_from_a_pair_is_refused(site, arbiter):
+    c = site()
+    without_arbiter = re.sub(r"arbiter .*\n", "", c.text)
+    if arbiter == "none":
+        c.reconfigure(without_arbiter)
+    c.start()
+    c["beta"].stop()
+    c.wait_status(lambda s: s["leader"] == "alpha" and s["nodes"][1]["state"] == "offline", "alpha leads alone")
+    done = c.run("alpha", "apply", "--remove-node", "beta", check=False)
+    assert done.returncode == 1 and "two nodes must remain" in done.stderr and "node beta" in c.read("alpha"), done.stderr
+    done = c.run("alpha", "apply", "--remove-node", "beta", "--force", "--dry-run", check=False)
+    assert ("with 1 node," in done.stderr) if arbiter == "ping" else done.returncode == 0, done.stderr
+
+    # The procedure of haven-apply(8).
+    c["alpha"].stop()
+    c.configure("alpha", re.sub(r"node beta .*\n|, beta", "", without_arbiter))
+    c.run("alpha", "init", "--force", "-n", "alpha", "--state-dir", c["alpha"].state_dir)
+    c["alpha"].start()
+    c.wait_status(lambda s: s["quorum"]["needed"] == 1 and s["groups"][0]["state"] == "started", "a cluster of one node")
+
+
 def test_a_node_is_removed_by_one_command(site):
     c = site(nodes=3)
     c.start()
