@@ -108,9 +108,9 @@ and the devices that serve no other node from the main file, and applies the res
 If the result would be invalid, for example because an included file names the node, nothing is changed; edit the files yourself. An unknown
 node is not an error.
 
-Two nodes must remain, unless the removed node has already lost its vote through *haven confirm-off*. *--force* removes the node from the
-file anyway, but the node keeps its vote. To turn a pair into a single node, stop havend on both nodes, and disable it on the node that
-leaves. On the other node, delete that node and the arbiter from the file, run *haven init --force*, and start havend.
+A node that is removed from a pair keeps its vote, and a pair with an arbiter refuses the removal. To turn a pair into a single node, stop
+havend on both nodes, and disable it on the node that leaves. On the other node, delete that node and the arbiter from the file, run
+*haven init --force*, and start havend.
 
 # CHANGING THE ARBITER
 

@@ -85,7 +85,7 @@ def test_the_status_shows_a_pending_rollback(site):
 
 
 @pytest.mark.parametrize("arbiter", ["ping", "none"])
-def test_removal_from_a_pair_is_refused(site, arbiter):
+def test_pair_becomes_a_single_node(site, arbiter):
     c = site()
     without_arbiter = re.sub(r"arbiter .*\n", "", c.text)
     if arbiter == "none":
@@ -93,10 +93,8 @@ def test_removal_from_a_pair_is_refused(site, arbiter):
     c.start()
     c["beta"].stop()
     c.wait_status(lambda s: s["leader"] == "alpha" and s["nodes"][1]["state"] == "offline", "alpha leads alone")
-    done = c.run("alpha", "apply", "--remove-node", "beta", check=False)
-    assert done.returncode == 1 and "two nodes must remain" in done.stderr and "node beta" in c.read("alpha"), done.stderr
-    done = c.run("alpha", "apply", "--remove-node", "beta", "--force", "--dry-run", check=False)
-    assert ("with 1 node," in done.stderr) if arbiter == "ping" else done.returncode == 0, done.stderr
+    done = c.run("alpha", "apply", "--remove-node", "beta", "--dry-run", check=False)
+    assert ("the arbiter needs two nodes" in done.stderr) if arbiter == "ping" else done.returncode == 0, done.stderr
 
     # The procedure of haven-apply(8).
     c["alpha"].stop()

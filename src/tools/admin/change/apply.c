@@ -146,13 +146,6 @@ static void end_transaction(struct apply_transaction *apply)
 
 /* --- The new version --- */
 
-/* The leader does not reduce the voters to one, so a node that is removed from a pair would keep its vote. After
- * `haven confirm-off`, the node may have lost its vote already. */
-static bool is_pair_of_voters(const struct admin_session *s)
-{
-        return s->count == 2 && json_get_integer(json_object_get(s->status, "quorum"), "needed") > 1;
-}
-
 /* Returns a snapshot of this node's configuration files from which `node` has been deleted, or NULL with the
  * reason in `why`. The files must match the running configuration, so that unrelated edits do not take effect
  * along with the removal. */
@@ -161,10 +154,10 @@ static json_t *build_config_without_node(const struct apply_transaction *apply, 
 {
         const json_t *own = apply->node_state[apply->session->self], *disk = json_object_get(own, "disk");
 
-        if (is_pair_of_voters(apply->session) && !json_get_bool(apply->args, "force"))
+        if (apply->session->count == 2 && apply->session->config->arbiter.type != ARBITER_NONE)
                 admin_fail(
                         why,
-                        "cannot remove node %s, because two nodes must remain; add a node first, or see haven-apply(8) to continue with one",
+                        "cannot remove node %s, because the arbiter needs two nodes; add a node first, or see haven-apply(8) to continue with one",
                         node);
         else if (apply->session->node[config_find_node(apply->session->config, node)].online)
                 admin_fail(
