@@ -122,7 +122,7 @@ static void replicate(struct mirror_model *m, uint8_t node, int k, int from)
 
 /* --- The resource driver --- */
 
-/* Does what daemon/core/group/mirror.c does. */
+/* Does what core_mirrors_update() does. */
 static void set_owner(const struct mirror_model *m, uint8_t node, struct mirror_memory *memory)
 {
         const struct cluster *cluster = world_node_cluster(m->s->w, node);

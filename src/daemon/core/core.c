@@ -403,8 +403,7 @@ static int open_modules(struct core *core)
         if (!error)
                 error = journal_open(path, &core->journal);
         if (!error)
-                error = state_writer_new(core->loop, core->options.state_dir, core_on_state_saved, core,
-                                         &core->writer);
+                error = core_state_writer_open(core);
         if (!error)
                 error = core_watch_open(core);
         if (!error && core->config->arbiter.type == ARBITER_PING)
@@ -529,7 +528,7 @@ static void close_modules(struct core *core, int status)
         core_event_collector_close(core);
         core_arbiter_witness_close(core);
         core_arbiter_etcd_close(core);
-        state_writer_free(core->writer);
+        core_state_writer_close(core);
         for (int i = 0; i < 3; i++)
                 uv_run(core->loop, UV_RUN_NOWAIT);
         journal_close(core->journal);

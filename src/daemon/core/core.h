@@ -25,7 +25,6 @@
 #include "cluster/arbiter/fence_arbiter.h"
 #include "cluster/cluster.h"
 #include "config/config.h"
-#include "daemon/core/state_writer.h"
 #include "monitor/check/checker.h"
 #include "monitor/check/pinger.h"
 #include "net/address/vip.h"
@@ -281,13 +280,6 @@ void core_checks_update_tolerated(struct core *core, int group);
 /* Ends the silence about a group's retries once they are over, and reports the recovery. */
 void core_update_retry_alerts(struct core *core, int group);
 
-/* group/mirror.c */
-/* Tells the resource engine, for each mirrored directory, which node to replicate from. */
-void core_mirrors_update(struct core *core);
-/* Tells the state machine when a group begins or ends a restart on this node. This is done only for groups
- * whose restart also restarts other groups. Defined in group/group.c. */
-void core_report_group_restarts(struct core *core);
-
 /* group/replication.c */
 /* Derives the databases' shared secret from the cluster key. */
 void core_replication_set_keys(struct core *core, const struct keyring *keys);
@@ -311,6 +303,11 @@ char *core_list_database_names(const struct core *core);
 /* Returns whether the new configuration `fresh` keeps the name of every database in `names`, which comes from
  * core_list_database_names(). Prints a message to `to` for each renamed database. */
 bool core_validate_database_names(const char *names, const struct config *fresh, FILE *to);
+/* Tells the resource engine, for each mirrored directory, which node to replicate from. */
+void core_mirrors_update(struct core *core);
+/* Tells the state machine when a group begins or ends a restart on this node. This is done only for groups
+ * whose restart also restarts other groups. Defined in group/group.c. */
+void core_report_group_restarts(struct core *core);
 
 /* group/health.c */
 /* Starts the health checks of this node. After a reload, `old` is the previous configuration, and checks that
@@ -437,7 +434,7 @@ int64_t core_group_start_time(const struct core *core, int group, int node, stru
 void core_maintenance_record_reason(struct core *core, const struct request *request);
 void core_maintenance_view(const struct core *core, struct view *ret_view);
 
-/* status/key_mismatch.c */
+/* problems/links.c */
 /* Records that the node's packets are rejected, and logs an event if the cause is a wrong key or cluster
  * name. */
 void core_key_mismatch_record(struct core *core, int node, enum packet_result why);
@@ -455,13 +452,14 @@ void core_log_event(struct core *core, const char *kind, enum reason_code code, 
                     unsigned alert, const char *text);
 
 /* state.c */
+/* Starts the thread that writes the state file. Returns 0 or a negative errno. */
+int core_state_writer_open(struct core *core);
+/* Waits for the write in progress. */
+void core_state_writer_close(struct core *core);
 /* Starts to write the state file in a worker thread. Does nothing while a write is in progress. */
 void core_save_state(struct core *core);
 /* Schedules a write of the state file even if nothing has changed, to verify that the file is writable. */
 void core_schedule_state_save(struct core *core);
-/* Called by the state writer when a write of the state file has finished. `error` is 0 or a negative
- * errno. */
-void core_on_state_saved(void *user, int error);
 /* Reads the state file into `ret_start`. If the file is missing, damaged or belongs to another node, logs the
  * reason and fills in `ret_start` so that this node starts without the right to vote. */
 void core_load_state(struct core *core, struct cluster_start_params *ret_start);
@@ -548,6 +546,10 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
 /* Reorders the nodes of the new configuration `fresh`, so that each node keeps the index that it has in the
  * running cluster state machine. Returns 0 or a negative errno. */
 int core_renumber_nodes(const struct core *core, struct config *fresh);
+/* Returns whether the configuration `fresh` can be applied while the present cluster locks are in use. Groups
+ * and locks share one limit on their number. If the result is false and `to` is not NULL, prints the reason
+ * with its file and line to `to`. */
+bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to);
 
 /* config/confirm.c */
 /* Records that the configuration `old` is being replaced. If `confirm` is not zero, `old` is restored after
@@ -576,14 +578,8 @@ int core_control_socket_open(struct core *core);
  * commands. */
 void core_control_socket_reload(struct core *core);
 void core_control_socket_close(struct core *core);
-
-/* control/access.c */
 void core_access_open(struct core *core);
-/* Returns the rights of a client of the control sockets. */
-enum api_access core_access_get_rights(void *user, const struct peer_credentials *who);
 bool core_client_may_use_locks(const struct core *core, const struct peer_credentials *who);
-/* Records a command and its user in the event log. Called before the command is carried out. */
-void core_access_log_command(struct core *core, const struct request *r, const struct peer_credentials *by);
 
 /* status/simulate.c */
 /* Answers the control socket request `foresee`, which simulates where the groups would run after a failure or
@@ -659,12 +655,6 @@ void core_locks_notify_waiters(struct core *core);
 /* Returns whether the cluster lock has been taken away from the local program that held it. Even then,
  * another program may not be able to acquire the lock yet. */
 bool core_lock_is_revoked(const struct core *core, uint32_t id);
-
-/* config/lock_conflicts.c */
-/* Returns whether the configuration `fresh` can be applied while the present cluster locks are in use. Groups
- * and locks share one limit on their number. If the result is false and `to` is not NULL, prints the reason
- * with its file and line to `to`. */
-bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to);
 
 /* group/ocf_attributes.c: the callbacks with which the engine shares the state of promotable OCF agents
  * between nodes. */

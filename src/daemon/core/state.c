@@ -1,13 +1,20 @@
-/* Loads the state file when haven-core starts, and saves it through a worker thread (state_writer.h) when the
- * state machine asks for that. */
+/* Loads the state file when haven-core starts, and saves it in a worker thread when the state machine asks
+ * for that. */
 #include "daemon/core/core.h"
 
+#include "base/child/worker.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "state/state_file.h"
+#include "state/supervisor_ipc.h"
 
 #include <errno.h>
+#include <sched.h>
+#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <uv.h>
 
 /* Time between attempts to write the state file after a failure. A full disk usually stays full for a while,
  * so faster retries would be wasted. */
@@ -15,6 +22,22 @@
 #define SAVE_TIMEOUT_MS 10000 /* a write that takes longer is reported as failed */
 /* An unchanged state is written again after this time, so that a failing disk is noticed within a minute. */
 #define SAVE_INTERVAL_MS 45000
+
+struct state_writer {
+        const char *dir;
+        struct core *core;
+        struct worker_thread *worker;
+        /* The following fields belong to the worker thread while it is busy. */
+        struct persistent_state state;
+        int error;
+};
+
+static void save_in_worker(void *user)
+{
+        struct state_writer *w = user;
+
+        w->error = state_save(w->dir, &w->state);
+}
 
 static void report_save_failure(struct core *core, int error)
 {
@@ -37,9 +60,11 @@ static void on_save_timer(uv_timer_t *timer)
                 core_save_state(core);
 }
 
-void core_on_state_saved(void *user, int error)
+static void on_saved(void *user)
 {
-        struct core *core = user;
+        const struct state_writer *w = user;
+        struct core *core = w->core;
+        int error = w->error;
 
         core->saving = false;
         uv_timer_start(&core->save_timer, on_save_timer, error ? SAVE_RETRY_MS : SAVE_INTERVAL_MS, 0);
@@ -54,6 +79,32 @@ void core_on_state_saved(void *user, int error)
         core->save_error = 0;
         core_dispatch_event(core,
                             &(struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = core->save_serial});
+}
+
+int core_state_writer_open(struct core *core)
+{
+        struct state_writer *w = calloc(1, sizeof(*w));
+
+        if (!w)
+                return -ENOMEM;
+        *w = (struct state_writer){.dir = core->options.state_dir, .core = core};
+        core->writer = w;
+        /* Use real-time priority if permitted. In a leader election, this node sends its vote only after the
+         * state file has been written, so the write must not wait for a CPU on a busy machine. */
+        return worker_new(&(struct worker_setup){.loop = core->loop,
+                                                 .policy = SCHED_RR,
+                                                 .priority = PRIORITY_CORE - 1,
+                                                 .work = save_in_worker,
+                                                 .on_done = on_saved,
+                                                 .user = w},
+                          &w->worker);
+}
+
+void core_state_writer_close(struct core *core)
+{
+        if (core->writer)
+                worker_free(core->writer->worker);
+        free(core->writer);
 }
 
 void core_schedule_state_save(struct core *core)
@@ -77,7 +128,11 @@ void core_save_state(struct core *core)
         s.committed = from.committed;
         s.arbiter_watermark = from.arbiter_watermark;
         s.document = from.document;
-        core->saving = state_writer_write(core->writer, &s);
+        core->saving = !worker_is_busy(core->writer->worker);
+        if (core->saving) {
+                core->writer->state = s;
+                worker_request_run(core->writer->worker);
+        }
         uv_timer_start(&core->save_timer, on_save_timer, SAVE_TIMEOUT_MS, 0);
 }
 

@@ -1,7 +1,7 @@
 cgroup_lib = static_library('supervisor_cgroup', 'cgroup.c', include_directories: inc, dependencies: base)
 
 commands += {'havend': {
-  'sources': files('core_process.c', 'daemon.c', 'detach.c', 'forced_release.c', 'lock_file.c', 'reexec.c', 'setup.c', 'supervisor.c',
+  'sources': files('core_process.c', 'daemon.c', 'detach.c', 'forced_release.c', 'reexec.c', 'setup.c', 'supervisor.c',
                    'watchdog.c'),
   'c_args': release,
   'link_with': [state_lib, cgroup_lib],

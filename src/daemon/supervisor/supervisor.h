@@ -157,15 +157,6 @@ void supervisor_report_ready(struct supervisor *s);
 /* Sends a notification to the service manager, if there is one. */
 void supervisor_notify_systemd(const char *state);
 
-/* lock_file.c */
-/* Locks the run directory, so that only one havend uses it. Returns 0, or an exit status after logging the
- * reason. */
-int lock_file_acquire(struct supervisor *s);
-/* Records the PID of haven-core in the lock file, so that a later supervisor can kill a haven-core that has
- * outlived this one. */
-void lock_file_record_core_pid(struct supervisor *s);
-void lock_file_release(struct supervisor *s);
-
 /* setup.c */
 /* Acquires real-time priority, locked memory and OOM protection, and logs what is unavailable. */
 void supervisor_acquire_protections(struct supervisor *s);
@@ -176,3 +167,7 @@ int supervisor_setup_signals(struct supervisor *s);
  * A detached node instead keeps its boot count, its shared memory and the processes of its cgroup
  * (supervisor_reattach()). Returns 0, or an exit status after logging the reason. */
 int supervisor_setup(struct supervisor *s);
+/* Records the PID of haven-core in the lock file, so that a later supervisor can kill a haven-core that has
+ * outlived this one. */
+void lock_file_record_core_pid(struct supervisor *s);
+void lock_file_release(struct supervisor *s);

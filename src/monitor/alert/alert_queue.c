@@ -5,9 +5,11 @@
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/log.h"
+#include "base/problem/types.h"
 #include "base/text.h"
-#include "monitor/alert/alert_queue_internal.h"
+#include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_history.h"
+#include "monitor/alert/notification.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -15,6 +17,121 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+/* The order in which the alert queue delivers and drops notifications. */
+
+/* The sort key of a pending notification. */
+struct alert_pending {
+        uint64_t key;
+        int64_t wall_us;
+        bool informational;
+        uint32_t subject_id; /* text_hash() of the subject. */
+};
+
+/* The delivery state of one alert, or of one mail recipient that is retried separately from the others. The
+ * state is looked up by the alert's name, so that it survives a reload. */
+struct alert_destination {
+        struct alert_queue *queue;
+        struct alert_destination *next;
+        char name[NAME_SIZE];
+        /* The single recipient, or empty for all recipients of the alert. */
+        char recipient[NOTIFICATION_RECIPIENT_SIZE];
+        struct delivery *delivery; /* The delivery in progress, or NULL. */
+        uint64_t batch[DELIVERY_BATCH_MAX];
+        size_t count; /* Number of keys in `batch`. Retries use the same batch. */
+        /* Reduced batch size, used to find out which notification of a rejected message caused the rejection.
+         * 0 means no reduction. */
+        size_t batch_limit;
+        /* The batch is one notification that was rejected, and is being sent again without its text. */
+        bool omit_text;
+        /* The first notification of the latest batch. After a failed delivery, the next attempt starts with
+         * the notification that follows it in the queue. */
+        struct alert_pending last_attempted;
+        span retry_delay; /* Current retry delay, or zero if the last attempt succeeded. */
+        instant retry_at;
+        unsigned dropped; /* Notifications dropped since the last successful delivery. */
+        instant dropped_at;
+        char last_error[DELIVERY_REASON_SIZE];
+};
+
+struct alert_queue {
+        uv_loop_t *loop;
+        const struct config *config;
+        int self;
+        struct alert_state *alert_state;
+        char program[512];
+        struct alert_queue_hooks hooks;
+        enum alert_queue_role role;
+        span first_retry_delay;
+        struct alert_destination *destinations;
+        uv_timer_t *timer; /* Freed after libuv has closed the handle. */
+        uint32_t counter;
+        int64_t newest_us; /* Timestamp of the latest notification created on this node. */
+};
+
+/* Returns true if the notification is only informational and needs no action: something has recovered, moved,
+ * or been acknowledged or resolved. */
+static bool notification_is_informational(const struct notification *n)
+{
+        return n->event == ALERT_UP || n->event == ALERT_MOVED || n->event == ALERT_ACKNOWLEDGED ||
+               n->event == ALERT_RESOLVED;
+}
+
+/* Returns true if `n` should be dropped before `than` when the queue is full. */
+static bool notification_has_lower_priority(const struct notification *n, const struct notification *than)
+{
+        bool alone = n->recipient[0] != '\0', other_alone = than->recipient[0] != '\0';
+
+        if (alone != other_alone)
+                return alone;
+        if (notification_is_informational(n) != notification_is_informational(than))
+                return notification_is_informational(n);
+        return n->wall_us < than->wall_us;
+}
+
+static struct alert_pending alert_pending_from_notification(uint64_t key, const struct notification *n)
+{
+        return (struct alert_pending){.key = key,
+                                      .wall_us = n->wall_us,
+                                      .informational = notification_is_informational(n),
+                                      .subject_id = text_hash(n->subject)};
+}
+
+static int alert_pending_compare(const void *a, const void *b)
+{
+        const struct alert_pending *x = a, *y = b;
+
+        if (x->informational != y->informational)
+                return x->informational ? 1 : -1;
+        if (x->wall_us != y->wall_us)
+                return x->wall_us < y->wall_us ? -1 : 1;
+        return x->key < y->key ? -1 : x->key > y->key;
+}
+
+/* Sorts `list` into delivery order: failures come before informational notifications, and within each class
+ * the oldest comes first. There is one exception. An informational notification is treated as a failure if
+ * the list has a later failure of the same subject. Otherwise an old "up" would be delivered after the newer
+ * "down", and the last message would show the wrong state. */
+static void alert_pending_sort(struct alert_pending *list, size_t count)
+{
+        for (size_t i = 0; i < count; i++)
+                for (size_t k = 0; k < count && list[i].informational; k++)
+                        if (!list[k].informational && list[k].subject_id == list[i].subject_id &&
+                            list[k].wall_us > list[i].wall_us)
+                                list[i].informational = false;
+        qsort(list, count, sizeof(*list), alert_pending_compare);
+}
+
+/* Returns the timestamp of the oldest entry. `count` must be at least 1. */
+static int64_t alert_pending_oldest_time(const struct alert_pending *list, size_t count)
+{
+        int64_t oldest = list[0].wall_us;
+
+        for (size_t i = 1; i < count; i++)
+                if (list[i].wall_us < oldest)
+                        oldest = list[i].wall_us;
+        return oldest;
+}
 
 #define RETRY_DELAY_MAX            span_s(900)
 #define CLOCK_SETBACK_TOLERANCE_US 1000000LL
@@ -39,7 +156,8 @@ static uint32_t wall_clock_seconds(void)
         return (uint32_t)(instant_wall_clock_us() / 1000000);
 }
 
-const struct config_alert *alert_queue_find_alert(const struct alert_queue *queue, const char *name)
+/* Returns the `alert` section with this name, or NULL if the configuration has none. */
+static const struct config_alert *alert_queue_find_alert(const struct alert_queue *queue, const char *name)
 {
         for (size_t i = 0; i < queue->config->alert_count; i++)
                 if (strcmp(queue->config->alert[i].name, name) == 0)
@@ -235,10 +353,14 @@ static struct delivery_history read_delivery_history(const struct alert_queue *q
         return s;
 }
 
-/* Informational notifications (for which `changed` is true) may use only three quarters of the messages that
+/* Returns the time until the rate limit allows the next message. `changed` means that the message is only
+ * informational.
+ *
+ * Informational notifications (for which `changed` is true) may use only three quarters of the messages that
  * the rate limit (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a
  * large cluster produces at startup could delay the report of a node failure shortly afterwards. */
-span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a, bool changed)
+static span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a,
+                                         bool changed)
 {
         const struct delivery_history s = read_delivery_history(queue, a->name);
 
@@ -674,4 +796,151 @@ void alert_queue_reload(struct alert_queue *queue, const struct config *config, 
 void alert_queue_set_retry_delay(struct alert_queue *queue, span first)
 {
         queue->first_retry_delay = first;
+}
+
+#define DROPPED_ALERT_WARNING_DURATION span_s(900)
+
+enum { PENDING_INFORMATIONAL = 1, PENDING_FAILURE = 2 };
+
+/* A summary of the pending notifications. */
+struct queue_summary {
+        size_t count;
+        int64_t oldest_wall_us;
+        unsigned pending_flags[ALERTS_MAX]; /* The PENDING_* flags of each alert. */
+};
+
+static void summarize_queue(const struct alert_queue *queue, struct queue_summary *q)
+{
+        const struct alert_record *r;
+        struct notification n;
+
+        memset(q, 0, sizeof(*q));
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             from = r->key + 1) {
+                q->count++;
+                if (notification_decode(r->bytes, r->size, &n) != 0)
+                        continue;
+                if (q->oldest_wall_us == 0 || n.wall_us < q->oldest_wall_us)
+                        q->oldest_wall_us = n.wall_us;
+                const struct config_alert *a = alert_queue_find_alert(queue, n.alert);
+                if (a != NULL)
+                        q->pending_flags[a - queue->config->alert] |=
+                                notification_is_informational(&n) ? PENDING_INFORMATIONAL : PENDING_FAILURE;
+        }
+}
+
+/* Returns true if the last delivery to the destination `dest` failed and notifications for it are still pending.
+ * If none is pending, another node has delivered them in the meantime, so the stored error is obsolete. */
+static bool is_delivery_failing(const struct alert_destination *dest)
+{
+        const struct alert_record *r;
+        struct notification n;
+
+        if (dest->last_error[0] == '\0')
+                return false;
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(dest->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             from = r->key + 1)
+                if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, dest->name) == 0 &&
+                    strcmp(n.recipient, dest->recipient) == 0)
+                        return true;
+        return false;
+}
+
+static unsigned count_recently_dropped(const struct alert_destination *dest, instant now)
+{
+        return instant_reached(now, instant_add(dest->dropped_at, DROPPED_ALERT_WARNING_DURATION))
+                       ? 0
+                       : dest->dropped;
+}
+
+static void append_status_error(struct alert_queue_status *v, const char *alert, const char *text)
+{
+        size_t n = strlen(v->delivery_problem);
+
+        if (n + 1 < sizeof(v->delivery_problem))
+                text_format(v->delivery_problem + n, sizeof(v->delivery_problem) - n, "%salert %s: %s",
+                            n > 0 ? "; " : "", alert, text);
+}
+
+/* Adds a message to the status `v` if the rate limit is delaying the alert's notifications. */
+static void append_rate_limit_status(const struct alert_queue *queue, const struct config_alert *a,
+                                     bool changed, struct alert_queue_status *v)
+{
+        span wait = alert_queue_rate_limit_delay(queue, a, changed);
+        time_t next = (time_t)((instant_wall_clock_us() + wait.us) / 1000000);
+        char text[128], at[16], window[DURATION_TEXT_SIZE];
+        struct tm tm;
+
+        if (wait.us == 0)
+                return;
+        strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
+        snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
+                 a->most, duration_format(a->most_window, window), changed ? " for informational alerts" : "",
+                 at);
+        append_status_error(v, a->name, text);
+}
+
+void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_view)
+{
+        struct alert_queue_status *v = ret_view;
+        struct queue_summary q;
+
+        summarize_queue(queue, &q);
+        *v = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
+        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+                v->dropped += count_recently_dropped(dest, instant_now());
+                if (is_delivery_failing(dest))
+                        append_status_error(v, dest->name, dest->last_error);
+        }
+        for (size_t i = 0; i < queue->config->alert_count; i++)
+                if (q.pending_flags[i] != 0)
+                        append_rate_limit_status(queue, &queue->config->alert[i],
+                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, v);
+}
+
+/* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed
+ * informational notification is expected and raises no problem. */
+static void raise_rate_limit_problems(const struct alert_queue *queue, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE], window[DURATION_TEXT_SIZE];
+        struct problem_sink about = *to;
+        struct queue_summary q;
+
+        about.object = object;
+        about.node = "";
+        summarize_queue(queue, &q);
+        for (size_t i = 0; i < queue->config->alert_count; i++) {
+                const struct config_alert *a = &queue->config->alert[i];
+
+                if (!(q.pending_flags[i] & PENDING_FAILURE) ||
+                    alert_queue_rate_limit_delay(queue, a, false).us == 0)
+                        continue;
+                text_format(object, sizeof(object), "alert %s", a->name);
+                problem_raise(&about, &problem_alert_rate_limited,
+                              "notifications of failures are delayed by the rate limit of %d messages in %s",
+                              a->most, duration_format(a->most_window, window));
+        }
+}
+
+void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+                text_format(object, sizeof(object), "alert %s", dest->name);
+                if (queue->role != ALERT_QUEUE_STANDBY && is_delivery_failing(dest))
+                        problem_raise(&about, &problem_alert_undelivered,
+                                      "notifications cannot be delivered: %s", dest->last_error);
+                if (count_recently_dropped(dest, to->now) > 0)
+                        problem_raise(
+                                &about, &problem_alert_dropped,
+                                "number of notifications that were dropped, because the recipient rejected them or the queue was full: %u",
+                                dest->dropped);
+        }
+        if (queue->role != ALERT_QUEUE_STANDBY && queue->config->alert_count > 0)
+                raise_rate_limit_problems(queue, to);
 }

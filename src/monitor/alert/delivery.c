@@ -52,7 +52,8 @@ struct child_invocation {
         int output; /* Write end of the output pipe, or 0 to use haven-core's standard error. */
 };
 
-bool delivery_supports_batching(enum alert_type kind)
+/* Returns true if alerts of this type can combine several notifications into one message. */
+static bool delivery_supports_batching(enum alert_type kind)
 {
         switch (kind) {
         case ALERT_EXEC:

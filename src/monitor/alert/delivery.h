@@ -42,8 +42,6 @@ struct delivery_setup {
         void *user;
 };
 
-/* Returns true if alerts of this type can combine several notifications into one message. */
-bool delivery_supports_batching(enum alert_type kind);
 /* Returns the maximum number of notifications per message, from 1 to DELIVERY_BATCH_MAX. */
 size_t delivery_max_batch_size(const struct config_alert *a);
 /* Starts the child process that delivers one message. Returns 0, or a negative errno if the delivery could

@@ -1,5 +1,4 @@
-/* Internal data structures of haven-core's checker interface, shared by checker.c and
- * checker_state_file.c. */
+/* The data structures of checker.c, which its tests also examine. */
 #pragma once
 
 #include "base/child/supervised.h"
@@ -69,15 +68,3 @@ struct checker {
         char saved_path[512];       /* The file that holds the saved states, or empty. */
         bool dirty;                 /* The check states have changed since they were last saved. */
 };
-
-/* Returns a hash of the settings that must be equal for a saved state to apply to a check. */
-uint64_t checker_hash_check_definition(const struct checker_entry *entry);
-void checker_free_saved_states(struct checker *c);
-/* Schedules a rewrite of the file of saved check states. Call this when the state of a check has changed. */
-void checker_schedule_save(struct checker *c);
-/* Updates the timestamp in the file of saved check states, to show that they are still current. Rewrites the
- * whole file if a state has changed. */
-void checker_refresh_state_file(struct checker *c);
-/* Returns the initial state of a new check: the saved state if it is recent enough, and otherwise unknown. */
-struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *entry,
-                                             span interval);

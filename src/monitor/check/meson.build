@@ -3,14 +3,14 @@ probe_lib = static_library(
   'probe', 'check_health.c', 'check_map.c', 'icmp_socket.c', 'protocol.c', 'reason.c', 'types/redis_protocol.c', 'types/sip_response.c',
   'types/common/pattern_cache.c', 'types/common/probe_util.c', 'types/common/udp_request.c',
   dependencies: base, include_directories: inc, gnu_symbol_visibility: 'hidden')
-monitor_lib = static_library('monitor', 'checker.c', 'checker_state_file.c', 'pinger.c', link_with: probe_lib,
+monitor_lib = static_library('monitor', 'checker.c', 'pinger.c', link_with: probe_lib,
                              dependencies: [base, child, config_check, uv, jansson], include_directories: inc)
 monitor = declare_dependency(link_with: [monitor_lib, probe_lib], dependencies: [base, child, config_check, uv, jansson],
                              include_directories: inc)
 
 # Only haven-checker and its plugins parse the responses to health checks.
 checker_sources = check_type_sources + files(
-  'runner/command_host.c', 'runner/main.c', 'runner/poller.c', 'runner/report.c', 'runner/runner.c', 'runner/scheduled_check.c',
+  'runner/command_host.c', 'runner/poller.c', 'runner/runner.c', 'runner/scheduled_check.c',
   'runner/timer_heap.c', 'runner/type_registry.c', 'types/icmp.c', 'types/mirror_lag.c', 'types/redis.c', 'types/sip.c',
   'types/tcp.c', 'types/trap.c', 'types/trap_parser.c', 'types/command/command.c', 'types/command/history.c', 'types/command/request.c',
   'types/common/tcp_request.c', '../../base/child/account.c')

@@ -125,8 +125,6 @@ void inspect_boot(struct inspection *in);
 bool inspect_is_compared_name(const char *name);
 /* ports.c. Returns whether a service or process of a group listens on the port. */
 bool inspect_port_is_managed(uint16_t port);
-/* interfaces.c. Records a route or another entry that is reported unless the active node has it too. */
-void inspect_add_diversion(struct inspection *in, const char *object, const char *text);
 
 /* probe.c */
 bool inspect_is_own_address(const struct ip *ip);

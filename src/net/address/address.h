@@ -24,7 +24,7 @@
 #define VERIFY_NEIGHBORS_MAX 9
 
 /* The maximum number of times per minute that haven restores an address that other software has removed
- * (restore.c). */
+ * (select_interface.c). */
 #define RESTORES_PER_MINUTE_MAX 5
 
 /* The minimum interval at which an address is defended, that is, announced again because another host claims
@@ -371,8 +371,6 @@ void vip_lifetime_refresh(struct address *a, instant now);
 void vip_lifetime_make_finite(struct address *a, instant now);
 bool vip_is_lease_expired(const struct address *a, instant now);
 
-/* Handles a held address that has disappeared from the kernel (restore.c). */
-void vip_handle_missing_address(struct address *a);
 void vip_restore_if_missing(struct address *a, instant now);
 
 /* Adds the routes of an address that is in the kernel with a lifetime of `valid_s` seconds (routes.c). */
@@ -404,7 +402,6 @@ int vmac_register_in_gate(struct vip_manager *manager, const struct ip *ip, bool
 int vmac_block_if_unused(struct vip_manager *manager, unsigned ifindex);
 void vmac_block_all(struct vip_manager *manager);
 
-/* Defined in vmac_worker.c. */
 int vmac_worker_start(struct vip_manager *manager);
 void vmac_worker_free(struct vmac_worker *worker);
 /* Schedules a pass that brings the macvlan interfaces into the state that the virtual IPs need. Call this
@@ -451,8 +448,6 @@ bool vip_verify_has_replied(const struct address *a, const struct ip *neighbor);
 const char *vip_verify_status_text(const struct address *a);
 
 /* Defined in reachability.c. */
-/* Returns the reachability state of the gateway or `verify` host `ip` on the address's interface, or NULL. */
-const struct neighbor *reachability_find_neighbor(const struct address *a, const struct ip *ip);
 void reachability_report_isolation(struct address *a);
 void reachability_free(struct reachability_state *survey);
 

@@ -19,11 +19,11 @@ gate_bytes = custom_target('gate.bpf.inc', input: gate_object, output: 'gate.bpf
 
 vip_lib = static_library(
   'takeover', gate_bytes, 'acquire.c', 'address.c', 'announce.c', 'announce_schedule.c', 'conflict.c', 'keep.c',
-  'lifetime.c', 'reachability.c', 'remove.c', 'restore.c', 'routes.c', 'scheduler.c', 'select_interface.c', 'source_address.c',
-  'tcp_reset.c', 'verify.c', 'vip.c', 'vmac.c', 'vmac_link.c', 'vmac_worker.c', 'lease_gate/cleanup.c', 'lease_gate/gate.c',
+  'lifetime.c', 'reachability.c', 'remove.c', 'routes.c', 'scheduler.c', 'select_interface.c', 'source_address.c',
+  'tcp_reset.c', 'verify.c', 'vip.c', 'vmac.c', 'vmac_link.c', 'lease_gate/cleanup.c', 'lease_gate/gate.c',
   'lease_gate/hook.c', 'lease_gate/manager.c', 'lease_gate/tcx.c', 'lease_gate/worker.c', 'neighbor/arp.c', 'neighbor/classify.c',
   'neighbor/endpoint.c', 'neighbor/listener.c', 'neighbor/ndp.c', 'neighbor/segment.c', 'neighbor/socket.c',
-  'neighbor/unresolved.c', 'netlink/address_table.c', 'netlink/interfaces.c', 'netlink/monitor.c', 'netlink/netlink.c', 'netlink/route.c',
+  'neighbor/unresolved.c', 'netlink/address_table.c', 'netlink/interfaces.c', 'netlink/monitor.c', 'netlink/netlink.c',
   'orphans.c',
   dependencies: [base, bpf, child, mnl, uv])
 vip = declare_dependency(link_with: vip_lib, dependencies: [base, bpf, child, mnl, uv], include_directories: inc)

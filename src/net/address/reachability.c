@@ -26,7 +26,8 @@ static struct neighbor *find_neighbor(const struct vip_manager *manager, unsigne
         return n;
 }
 
-const struct neighbor *reachability_find_neighbor(const struct address *a, const struct ip *ip)
+/* Returns the reachability state of the gateway or `verify` host `ip` on the address's interface, or NULL. */
+static const struct neighbor *reachability_find_neighbor(const struct address *a, const struct ip *ip)
 {
         return find_neighbor(a->manager, a->ifindex, ip);
 }

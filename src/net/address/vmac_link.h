@@ -1,5 +1,5 @@
 /* Creates, configures and deletes the macvlan interfaces that carry virtual MAC addresses. Most of these
- * functions wait for the kernel, so the event loop must not call them; vmac_worker.c runs them in a thread.
+ * functions wait for the kernel, so the event loop must not call them; vmac.c runs them in a thread.
  * Unless noted otherwise, a function returns 0 or a negative errno. */
 #pragma once
 

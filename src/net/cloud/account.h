@@ -5,6 +5,8 @@
  * the first request, and ends with the account's last address. */
 #pragma once
 
+#include "config/config.h"
+#include "net/cloud/ipc.h"
 #include "net/cloud/reconcile.h"
 
 #include <uv.h>
@@ -45,3 +47,8 @@ void cloud_address_reschedule(struct cloud_address *a);
 /* Returns how often to ask the provider where the address is assigned. The result is the interval `wanted`,
  * or a longer one if the rate limit requires it. */
 span cloud_address_poll_interval(const struct cloud_address *a, span wanted);
+
+/* Fills `account` and `vip` of a request from the configuration and the providers' default URLs. The caller
+ * sets `vip.device`. */
+void cloud_request_from_config(const struct config_resource *config, const char *node,
+                               struct cloud_request *ret_request);

@@ -1,5 +1,5 @@
 # The part that runs in haven-core.
-cloud_lib = static_library('cloud', 'account.c', 'rate_limit.c', 'reconcile.c', 'settings.c', include_directories: inc,
+cloud_lib = static_library('cloud', 'account.c', 'rate_limit.c', 'reconcile.c', include_directories: inc,
                            dependencies: [base, child, uv])
 cloud = declare_dependency(link_with: cloud_lib, include_directories: inc, dependencies: [base, child, uv])
 

@@ -26,7 +26,7 @@ enum packet_section_tag {
          * command_is_scoped_maintenance() is true for the type, resource u32 follows. */
         SECTION_COMMAND,
         SECTION_COMMAND_RESULT, /* The result of a command: id u32, error i8. */
-        /* For each group (struct group_report): group u32, state u8 with flags (packet_groups.c), epoch, and
+        /* For each group (struct group_report): group u32, state u8 with flags (packet.c), epoch, and
          * the epoch `sealed` if that differs. */
         SECTION_GROUP_REPORTS,
         SECTION_DOCUMENT, /* the replicated state, as document_encode() writes it */

@@ -3,7 +3,6 @@
  * director.c           commands, plans and scheduling in the event loop
  * health_checks.c    the health checks of the plan
  * ldirectord_compat.c   ldirectord features: fallback commands and maintenance directories
- * ip_forwarding.c         checks that this machine forwards packets to the real servers
  * problems.c           the director's entries in the cluster's list of problems
  * backend.h            the backends that hold the table: ipvs/backend.c and nft/backend.c */
 #pragma once
@@ -170,9 +169,6 @@ bool director_maintains_table(const struct director *d);
 /* Checks that IP forwarding is enabled if the table that has just been set up needs it. If not, notifies the
  * operator, but does not repeat an unchanged message. */
 void director_check_ip_forwarding(struct director *d);
-/* Returns true if the table has a NAT server that clients cannot reach because IP forwarding is disabled.
- * `text` then names the sysctl and the server. */
-bool director_forwarding_is_off(const struct lb_table *table, char text[static FORWARDING_ERROR_SIZE]);
 /* Logs changes that were made to the kernel's load balancing table, and passes them to the `on_change`
  * callback. */
 void director_report_changes(const struct director *d, const struct lb_change_list *c);

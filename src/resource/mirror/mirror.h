@@ -135,7 +135,7 @@ void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *i
  *
  * The problems that haven-mirror reports to `haven health`. Any thread may call these functions.
  *
- * Each code needs a problem type in the table in resource/types/mirror/problems.c. On a receiver, which has
+ * Each code needs a problem type in the table in resource/types/mirror/mirror.c. On a receiver, which has
  * no haven-core, the log and the status of the systemd unit show the cause. */
 
 #define MIRROR_PROBLEM_QUARANTINED "mirror-files-quarantined"

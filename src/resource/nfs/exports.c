@@ -41,7 +41,11 @@ static bool is_on_group_file_system(const struct nfs_server *s, const char *real
         return false;
 }
 
-const char *nfs_resolve_export_path(const struct nfs_server *s, const char *path, char real[static PATH_MAX])
+/* Returns the real directory for the export that clients mount as `path`. ganesha does not follow symbolic
+ * links, so they are resolved here. If they lead out of the group's file systems, `path` is returned
+ * unchanged. */
+static const char *nfs_resolve_export_path(const struct nfs_server *s, const char *path,
+                                           char real[static PATH_MAX])
 {
         return realpath(path, real) && is_on_group_file_system(s, real) && !strpbrk(real, "\"'\\\n") ? real
                                                                                                      : path;

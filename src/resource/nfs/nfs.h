@@ -105,10 +105,6 @@ void nfs_notify_clients(const struct nfs_server *s, const char *directory, uint3
 
 /* Copies the next line of a list and advances `at`. Returns false at the end of the list. */
 bool nfs_next_line(const char **at, char line[static PATH_MAX]);
-/* Returns the real directory for the export that clients mount as `path`. ganesha does not follow symbolic
- * links, so they are resolved here. If they lead out of the group's file systems, `path` is returned
- * unchanged. */
-const char *nfs_resolve_export_path(const struct nfs_server *s, const char *path, char real[static PATH_MAX]);
 /* Returns false, with the reason in `why`, if an export is unavailable. Exits if all of them are. */
 bool nfs_check_exports(const struct nfs_server *s, char *why, size_t size);
 /* Returns false, with the reason in `why`, if the server cannot store the records that let clients reclaim

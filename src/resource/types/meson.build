@@ -8,14 +8,14 @@ resource_types = {
   'drbd': [],
   'filesystem': ['filesystem.c'],
   'gluster': ['gluster.c'],
-  'mirror': ['eligibility.c', 'mirror.c', 'problems.c', 'switchover.c'],
+  'mirror': ['eligibility.c', 'mirror.c', 'switchover.c'],
   'nfs': ['nfs.c'],
   'ocf': ['crm_tools.c', 'final_stop.c', 'ocf.c', 'ocf_metadata.c', 'ocf_notify.c', 'ocf_probe.c', 'promotable.c',
           'promotable_instance.c', 'promotable_replication.c', 'promotion.c', 'storage_health.c'],
   'process': ['process.c'],
   'realserver': ['realserver.c'],
   'script': ['script.c'],
-  'service': ['readiness.c', 'service.c', 'systemd_bus.c', 'systemd_unit.c', 'unit_command.c'],
+  'service': ['service.c', 'systemd_bus.c', 'unit_command.c'],
 }
 
 resource_settings_sources = []

@@ -20,14 +20,10 @@ bool core_inspection_node_answers_ping(const struct core *core, int node);
 /* Returns the name of the node that has this MAC address and answers a ping, but sends no heartbeats; or "". */
 const char *core_inspection_find_silent_node(const struct core *core, struct mac mac);
 
-/* inspection_request.c */
 /* Returns the node on which the group is running, or -1. */
 int core_group_running_node(const struct core *core, int group, instant now);
 /* Returns whether this node might have to start the group. */
 bool core_is_standby_for(const struct core *core, int group);
-/* Returns the request for haven-inspect. `descriptions` has those of the other nodes. */
-json_t *core_build_inspection_request(const struct core *core, const struct transfer *descriptions,
-                                      instant now);
 
 /* standby_checks.c */
 /* The group's health checks that this node runs as a standby. */

@@ -29,8 +29,3 @@ void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosi
 
 /* Returns how long `arbiter ping` waits for a reply from a ping target. */
 span core_arbiter_ping_timeout(const struct core *core);
-/* Starts each probe of a ping target that is due, and evaluates the results so far. If at least one target
- * works, reports each failing target to `to` as a separate problem. If all targets fail, the arbiter as a
- * whole is unusable, and the function describes that fault in *ret instead. */
-void core_arbiter_ping_diagnose(struct core *core, const struct problem_sink *to,
-                                struct arbiter_diagnosis *ret);

@@ -1,13 +1,24 @@
-/* The main loop of haven-checker. It receives START and STOP packets from haven-core, and starts the probes
- * that are due. */
-#include "monitor/check/runner/runner_internal.h"
+/* The haven-checker program. It receives START and STOP packets from haven-core on file descriptor 3,
+ * starts the probes that are due, and reports their results without blocking.
+ *
+ * Only haven-core starts this program, when it has a check to run. The program exits when haven-core closes
+ * the socket. */
 
+#include "monitor/check/runner/runner.h"
+#include "base/child/sandbox.h"
 #include "base/log.h"
+#include "base/system/privilege.h"
 #include "base/text.h"
+#include "monitor/check/icmp_socket.h"
+#include "monitor/check/protocol.h"
+#include "monitor/check/runner/command_host.h"
 #include "monitor/check/types/common/pattern_cache.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,6 +31,138 @@
 /* A timer that fires at least this late means that the process was stalled. Shorter delays are normal on a
  * busy machine. */
 #define STALL_THRESHOLD_MS 50
+
+/* --- Reports to haven-core --- */
+
+/* A check is reported at least once in this many probes, so that haven-core knows that its state is
+ * current. */
+#define REPORT_EVERY_N_PROBES 10
+/* Minimum time between reports if only the text of a failure changes. */
+#define MESSAGE_REPORT_INTERVAL_MS 1000
+
+static void runner_flush_unchanged_reports(struct runner *r);
+static void runner_poll_writable(struct runner *r, bool wanted);
+
+/* Sends a packet to haven-core. Returns false if haven-core is not reading or has gone away. */
+static bool runner_send_packet(struct runner *r, const struct checker_packet *p)
+{
+        uint8_t bytes[CHECKER_PACKET_MAX];
+        size_t n = checker_packet_encode(p, bytes);
+
+        if (send(r->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL) != -1)
+                return true;
+        if (errno != EAGAIN && errno != ENOBUFS)
+                uv_stop(r->loop); /* haven-core has gone away. */
+        return false;
+}
+
+static bool try_send_report(struct scheduled_check *sc)
+{
+        struct checker_packet p = {.type = PACKET_REPORT,
+                                   .id = sc->id,
+                                   .generation = sc->generation,
+                                   .health = sc->health,
+                                   .outcome = sc->outcome,
+                                   .probed_at = sc->probed_at};
+
+        if (sc->outcome.message != NULL)
+                text_copy(p.message, sizeof(p.message), sc->outcome.message);
+        if (!runner_send_packet(sc->runner, &p))
+                return false;
+        sc->reported_at = sc->probed_at;
+        sc->probes_since_report = 0;
+        sc->message_changed = false;
+        sc->report_pending = false;
+        return true;
+}
+
+static void send_or_defer_report(struct scheduled_check *sc)
+{
+        struct runner *r = sc->runner;
+
+        if (try_send_report(sc))
+                return;
+        sc->report_pending = true;
+        if (sc->id < r->first_pending_id)
+                r->first_pending_id = sc->id;
+        runner_poll_writable(r, true);
+}
+
+/* Adds the check to the batch of unchanged results. If the batch is lost because haven-core is not reading,
+ * the check is reported again ten probes later. */
+static void batch_unchanged_report(struct scheduled_check *sc)
+{
+        struct checker_packet *p = &sc->runner->unchanged_batch;
+
+        p->unchanged[p->unchanged_count++] = (struct unchanged_report){.id = sc->id,
+                                                                       .generation = sc->generation,
+                                                                       .duration = sc->outcome.duration,
+                                                                       .probed_at = sc->probed_at};
+        sc->probes_since_report = 0;
+        if (p->unchanged_count == UNCHANGED_REPORTS_MAX)
+                runner_flush_unchanged_reports(sc->runner);
+}
+
+/* Returns true if the probe must be reported although the check's state and reason code are unchanged. There
+ * are three such cases. (1) The probe is one of the first `failures_to_report` consecutive failures, which
+ * haven-core counts. (2) The check is a command that prints a load balancing weight, and its output has
+ * changed. (3) The text of a failure has changed, and the last report is at least MESSAGE_REPORT_INTERVAL_MS
+ * old. */
+static bool must_report_despite_same_state(const struct scheduled_check *sc)
+{
+        enum probe_status finding = reason_to_probe_status(sc->outcome.reason);
+
+        if (finding == PROBE_FAILED && sc->outcome.failures <= sc->failures_to_report)
+                return true;
+        if (!sc->message_changed)
+                return false;
+        return (sc->check.type == CHECK_COMMAND && sc->check.command.weight) ||
+               (finding != PROBE_SUCCEEDED &&
+                span_between(sc->reported_at, sc->probed_at).us >= MESSAGE_REPORT_INTERVAL_MS * 1000);
+}
+
+/* Returns true if the check is up, the probe has succeeded, and its message has not changed. The last full
+ * report to haven-core is then still correct except for its timestamps. */
+static bool is_up_and_unchanged(const struct scheduled_check *sc)
+{
+        return sc->health.state == CHECK_STATE_UP &&
+               reason_to_probe_status(sc->outcome.reason) == PROBE_SUCCEEDED && !sc->message_changed;
+}
+
+void runner_report_result(struct scheduled_check *sc, bool changed)
+{
+        bool is_due = ++sc->probes_since_report >= REPORT_EVERY_N_PROBES;
+
+        if (sc->report_pending) /* The pending report will carry the latest result. */
+                return;
+        if (is_due && !changed && is_up_and_unchanged(sc))
+                batch_unchanged_report(sc);
+        else if (is_due || changed || must_report_despite_same_state(sc))
+                send_or_defer_report(sc);
+}
+
+/* Sends the check reports that were deferred because the socket to haven-core was full. Called when the
+ * socket has become writable. */
+static void runner_send_pending_reports(struct runner *r)
+{
+        struct scheduled_check *sc;
+
+        for (uint32_t id = r->first_pending_id; (sc = check_map_next(&r->checks, &id)) != NULL; id++)
+                if (sc->report_pending && !try_send_report(sc)) {
+                        r->first_pending_id = id;
+                        return;
+                }
+        r->first_pending_id = UINT32_MAX;
+        runner_poll_writable(r, false);
+}
+
+/* Sends the batched reports of unchanged results. */
+static void runner_flush_unchanged_reports(struct runner *r)
+{
+        if (r->unchanged_batch.unchanged_count > 0)
+                runner_send_packet(r, &r->unchanged_batch);
+        r->unchanged_batch.unchanged_count = 0;
+}
 
 /* --- Timing --- */
 
@@ -163,15 +306,18 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                 }
 }
 
-void runner_poll_writable(struct runner *r, bool wanted)
+/* Turns polling of the socket to haven-core for writability on or off. */
+static void runner_poll_writable(struct runner *r, bool wanted)
 {
         uv_poll_start(&r->poll, UV_READABLE | (wanted ? UV_WRITABLE : 0), on_socket);
 }
 
 /* --- Creation and destruction --- */
 
-int runner_new(const struct probe_context *context, int fd, const char *object_dir,
-               struct runner **ret_runner)
+/* Creates the runner, which stops the event loop when haven-core closes the socket. `object_dir` contains the
+ * shared objects of the check types. Returns 0 or a negative errno. */
+static int runner_new(const struct probe_context *context, int fd, const char *object_dir,
+                      struct runner **ret_runner)
 {
         uv_loop_t *loop = context->loop;
         struct runner *r = calloc(1, sizeof(*r));
@@ -212,7 +358,9 @@ static void on_closed(uv_handle_t *handle)
                 free(r);
 }
 
-void runner_free(struct runner *r)
+/* Aborts all probes and frees the runner. Afterwards the event loop must run once more, so that libuv can
+ * close the handles. */
+static void runner_free(struct runner *r)
 {
         struct scheduled_check *sc;
 
@@ -230,4 +378,74 @@ void runner_free(struct runner *r)
         uv_close((uv_handle_t *)&r->keepalive_timer, on_closed);
         uv_close((uv_handle_t *)&r->timer, on_closed);
         uv_close((uv_handle_t *)&r->prepare, on_closed);
+}
+
+#define CORE_SOCKET_FD 3
+
+/* Gets the directory of this program, which also contains its shared objects. */
+static int get_program_directory(char *path, size_t size)
+{
+        ssize_t n = readlink("/proc/self/exe", path, size - 1);
+        char *slash;
+
+        if (n == -1)
+                return -errno;
+        path[n] = '\0';
+        slash = strrchr(path, '/');
+        if (slash == NULL)
+                return -EINVAL;
+        *slash = '\0';
+        return 0;
+}
+
+int main(int argc, char **argv)
+{
+        char directory[512];
+        struct runner *runner;
+        uv_loop_t loop;
+        struct probe_context context = {
+                .loop = &loop, .as_users = argc > 1 && strcmp(argv[1], CHECKER_AS_USERS_OPTION) == 0};
+        int type = 0, r;
+        socklen_t size = sizeof(type);
+
+        log_open("haven-checker", true, LOG_LEVEL_INFO);
+        if (getsockopt(CORE_SOCKET_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 || type != SOCK_SEQPACKET) {
+                fprintf(stderr, "haven-checker is an internal helper of havend; do not run it directly\n");
+                return 2;
+        }
+        close_range(CORE_SOCKET_FD + 1, ~0U, 0);
+        context.command_host_fd = command_host_start(context.as_users);
+        context.icmp4 = context.as_users ? -EPERM : icmp_socket_open(AF_INET);
+        context.icmp6 = context.as_users ? -EPERM : icmp_socket_open(AF_INET6);
+        context.directory = directory;
+        r = get_program_directory(directory, sizeof(directory));
+        if (r == 0)
+                r = sandbox_enter();
+        /* With --as-users, this process holds a socket to a haven-commands that runs any command as any user.
+         * Make the process non-dumpable, so that other processes of the same user cannot take that socket
+         * through ptrace or /proc. */
+        if (r == 0 && context.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)
+                r = -errno;
+        if (r != 0) {
+                char cause[PRIVILEGE_TEXT_SIZE];
+
+                log_error("checker: cannot drop privileges: %s; no checks will run",
+                          privilege_explain_user_switch(r, cause));
+                return 1;
+        }
+        r = uv_loop_init(&loop);
+        if (r == 0)
+                r = poller_new(&loop, &context.poller);
+        if (r == 0)
+                r = runner_new(&context, CORE_SOCKET_FD, directory, &runner);
+        if (r != 0) {
+                log_error("checker: initialization failed: %s", uv_strerror(r));
+                return 1;
+        }
+        uv_run(&loop, UV_RUN_DEFAULT);
+        runner_free(runner);
+        poller_free(context.poller);
+        uv_run(&loop, UV_RUN_DEFAULT);
+        close(context.command_host_fd); /* This makes haven-commands exit. */
+        return uv_loop_close(&loop) == 0 ? 0 : 1;
 }

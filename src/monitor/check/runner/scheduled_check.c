@@ -1,6 +1,6 @@
 /* Runs one check in haven-checker: schedules its probes, resolves its host name, tries each address, enforces
  * the timeout and updates the check's state. */
-#include "monitor/check/runner/runner_internal.h"
+#include "monitor/check/runner/runner.h"
 
 #include "base/text.h"
 

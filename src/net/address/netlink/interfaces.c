@@ -309,8 +309,9 @@ bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip 
         return false;
 }
 
-const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
-                                                    const struct ip *ip)
+/* Returns the entry of the address on that interface, or NULL. */
+static const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
+                                                           const struct ip *ip)
 {
         const struct local_address *a = NULL;
 

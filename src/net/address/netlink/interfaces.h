@@ -73,9 +73,6 @@ const struct net_interface *interfaces_by_address(const struct interfaces *all, 
 /* Returns true if the address is on an interface that does not use ARP, such as lo. A real server behind a
  * load balancer has the virtual IP on such an interface. */
 bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip *ip);
-/* Returns the entry of the address on that interface, or NULL. */
-const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
-                                                    const struct ip *ip);
 bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, const struct ip *ip);
 /* Returns true if any interface of this machine has this MAC address. */
 bool interfaces_has_mac(const struct interfaces *all, struct mac mac);

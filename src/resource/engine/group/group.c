@@ -1,12 +1,20 @@
-/* The steps of a group's state machine: starting, stopping and restarting its resources in order.
- * resource_events.c decides how to respond to a failure. This code runs in haven-core's event loop. */
+/* A group's state machine: its creation, the commands of the cluster state machine, and the steps that
+ * start, stop and restart its resources in order. resource_events.c decides how to respond to a failure.
+ * This code runs in haven-core's event loop. */
 #include "resource/engine/group/group_internal.h"
 
 #include "base/log.h"
 #include "base/text.h"
 #include "config/resource/freeze.h"
 #include "config/resource/ocf.h"
+#include "config/validate/validate.h"
 #include "resource/engine/nonlocal_bind.h"
+#include "resource/engine/prerequisites.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
 
 #define RESTART_BACKOFF     span_s(1) /* The delay before each restart in place except the first. */
 #define POLL_INTERVAL       span_ms(50)
@@ -15,6 +23,59 @@
 static const char *const state_names[] = {"idle",        "probing",  "looking", "starting", "up",
                                           "mending",     "paused",   "undoing", "stopping", "broken",
                                           "stop failed", "freezing", "frozen"};
+
+/* Stops OCF resources that run inside an earlier resource of their group, their host. For example, a
+ * container runs in the Docker daemon. The agent of such a resource fails whenever the host is not running,
+ * and that error proves nothing. Instead, the resource counts as stopped if its host is confirmed stopped,
+ * because the setting `runs-in` declares that the resource cannot outlive the host. */
+
+/* Returns the resource in which `r` runs (its host), or NULL if there is none. During a reload, the resources
+ * that are being removed are searched first. If the reload replaces the host, `r` is running in the old host,
+ * not in the new resource of the same name. */
+static struct resource *find_host_resource(const struct resource_group *g, const struct resource *r)
+{
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (config_resource_runs_in(&r->config, &g->stop_queue[i].resource->config))
+                        return g->stop_queue[i].resource;
+        for (size_t i = 0; i < g->count && g->resource[i] != r; i++)
+                if (config_resource_runs_in(&r->config, &g->resource[i]->config))
+                        return g->resource[i];
+        return NULL;
+}
+
+/* Prepares the stop of `r` if `r` runs inside another resource, its host. Returns false if `r`
+ * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
+ * whether another step should follow immediately. */
+static bool group_prepare_nested_resource_stop(struct resource_group *g, struct resource *r, bool *ret_more)
+{
+        struct resource *host = find_host_resource(g, r);
+
+        *ret_more = false;
+        if (!host)
+                return false;
+        if (host->state == RESOURCE_PROBING || host->state == RESOURCE_STOPPING)
+                return true;
+        if (host->state == RESOURCE_UNKNOWN && !host->probe_failed) {
+                resource_probe(host, true);
+                *ret_more = true;
+                return true;
+        }
+        /* `host` is the resource in which `r` runs. Even a failed host might still respond, so the normal
+         * stop of `r` is tried first. If that stop has failed too, stop the host. */
+        if (host->state == RESOURCE_FAILED && r->state == RESOURCE_STOP_FAILED) {
+                *ret_more = group_stop_resource(g, host);
+                return true;
+        }
+        r->host_is_stopped = host->state == RESOURCE_STOPPED && !host->stray;
+        return false;
+}
+
+bool group_has_host_resource_failed(const struct resource_group *g, const struct resource *r)
+{
+        const struct resource *host = find_host_resource(g, r);
+
+        return host && host->state == RESOURCE_FAILED;
+}
 
 void group_set_state(struct resource_group *g, enum group_state state)
 {
@@ -110,7 +171,7 @@ void group_schedule_poll(struct resource_group *g)
         loop_timer_set(g->step_timer, POLL_INTERVAL);
 }
 
-void group_on_step_timer(void *user)
+static void group_on_step_timer(void *user)
 {
         group_report_if_unresumable(user);
         group_apply_queued_reload(user);
@@ -351,7 +412,8 @@ static bool step_starting(struct resource_group *g)
         return true;
 }
 
-void group_on_retry_timer(void *user)
+/* The callbacks of the timers `retry_timer` and `step_timer`. */
+static void group_on_retry_timer(void *user)
 {
         struct resource_group *g = user;
 
@@ -510,4 +572,171 @@ void group_run_state_machine(struct resource_group *g)
         g->stepping = false;
         nonlocal_bind_update(g, false);
         group_publish_stray_note(g);
+}
+
+int group_apply_restart_policy(struct resource_group *g, const struct config_group *config)
+{
+        int max = config->restart_max < 0 || config->policy.on_failure != ON_FAILURE_RESTART
+                          ? 0
+                          : config->restart_max;
+        instant *restarts = calloc((size_t)max + 1, sizeof(*restarts));
+
+        if (!restarts)
+                return -ENOMEM;
+        size_t kept = g->restart_count < (size_t)max ? g->restart_count : (size_t)max;
+        if (kept > 0)
+                memcpy(restarts, g->restarts + g->restart_count - kept, kept * sizeof(*restarts));
+        free(g->restarts);
+        g->restarts = restarts;
+        g->restart_count = kept;
+        g->restart_max = max;
+        g->ignores_failures = config->policy.on_failure == ON_FAILURE_IGNORE;
+        g->restart_window = config->restart_window;
+        g->exclusive_data = config->exclusive == EXCLUSIVE_DATA;
+        return 0;
+}
+
+int resource_group_new(struct resource_context *world, const struct config_group *config,
+                       group_report_fn *on_report, void *user, struct resource_group **ret_group)
+{
+        struct resource_group *g = calloc(1, sizeof(*g));
+        int error;
+
+        if (!g)
+                return -ENOMEM;
+        g->context = world;
+        g->next = world->groups;
+        world->groups = g;
+        g->on_report = on_report;
+        g->user = user;
+        text_copy(g->name, sizeof(g->name), config->name);
+        g->retry_timer = loop_timer_new(world->setup.loop, group_on_retry_timer, g);
+        g->step_timer = loop_timer_new(world->setup.loop, group_on_step_timer, g);
+        g->independent_timer = loop_timer_new(world->setup.loop, group_on_independent_timer, g);
+        error = g->retry_timer && g->step_timer && g->independent_timer
+                        ? group_apply_restart_policy(g, config)
+                        : -ENOMEM;
+        if (!error)
+                error = group_migration_new(g);
+        for (size_t i = 0; i < config->resource_count && !error; i++) {
+                error = resource_new(world, g->name, &config->resource[i], group_on_resource_event, g,
+                                     &g->resource[i]);
+                if (!error)
+                        g->count++;
+        }
+        if (error) {
+                resource_group_free(g);
+                return error;
+        }
+        g->recover_from = g->count;
+        *ret_group = g;
+        return 0;
+}
+
+void resource_group_free(struct resource_group *g)
+{
+        if (!g)
+                return;
+        assert(!g->stepping);
+        nonlocal_bind_update(g, true);
+        struct resource_group **link = &g->context->groups;
+        while (*link != g)
+                link = &(*link)->next;
+        *link = g->next;
+        for (size_t i = 0; i < g->count; i++)
+                resource_free(g->resource[i]);
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (!g->stop_queue[i].will_restart)
+                        resource_free(g->stop_queue[i].resource);
+        loop_timer_free(g->retry_timer);
+        loop_timer_free(g->step_timer);
+        loop_timer_free(g->independent_timer);
+        prerequisites_free(g->prerequisites);
+        group_migration_free(g->migration);
+        free(g->restarts);
+        free(g);
+}
+
+void resource_group_start(struct resource_group *g, struct engine_epoch epoch, enum engine_start_scope part,
+                          bool probe)
+{
+        g->epoch = epoch;
+        if (part == ENGINE_START_WARM && g->start_scope == ENGINE_START_ALL &&
+            (group_is_coming_up(g) || g->state == GROUP_UP)) {
+                if (g->state == GROUP_UP)
+                        group_send_report(g, ENGINE_WARM_STARTED, "the whole group is already running");
+                return; /* The whole group is already up or starting. */
+        }
+        g->start_scope = part;
+        g->lease_expired = false;
+        g->probe_addresses = probe;
+        g->pending_report = part == ENGINE_START_ALL ? ENGINE_STARTED : ENGINE_WARM_STARTED;
+        if (part == ENGINE_START_ALL && group_migration_complete(g))
+                return;
+        if (probe && part == ENGINE_START_ALL)
+                resource_group_prepare_start(g);
+        switch (g->state) {
+        case GROUP_IDLE:
+                if (!g->lost_primary)
+                        g->restart_count = 0;
+                g->lost_primary = false;
+                __attribute__((fallthrough));
+        case GROUP_FREEZING:
+        case GROUP_FROZEN:
+        case GROUP_UP:
+                g->was_fully_started = false;
+                group_set_state(g, GROUP_STARTING);
+                break;
+        case GROUP_RECOVERY_FAILED: /* Try again, with the restart count reset. */
+                g->was_fully_started = false;
+                g->restart_count = 0;
+                g->recover_from = group_first_missing_resource(g);
+                group_set_state(g, GROUP_RECOVERING);
+                break;
+        case GROUP_ADOPTING:
+        case GROUP_STARTING:
+        case GROUP_RECOVERING:
+        /* The start in progress continues, with the `start_scope` that was just set. */
+        case GROUP_RESTART_BACKOFF: break;
+        case GROUP_STOP_FAILED: /* The failed stop must succeed before the group may start. */
+                g->released = false;
+                group_set_state(g, GROUP_STOPPING);
+                g->start_after_stop = true;
+                break;
+        case GROUP_PROBING:
+        case GROUP_ROLLING_BACK:
+        case GROUP_STOPPING: g->start_after_stop = true; break;
+        }
+        group_run_state_machine(g);
+}
+
+void resource_group_stop(struct resource_group *g)
+{
+        g->start_after_stop = false;
+        group_migration_cancel(g);
+        if (g->state != GROUP_STOPPING) {
+                g->released = false;
+                g->was_fully_started = false;
+                g->restart_count = g->lost_primary ? g->restart_count : 0;
+                g->recover_from = g->count;
+                group_set_state(g, GROUP_STOPPING);
+        }
+        group_run_state_machine(g);
+}
+
+void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch)
+{
+        g->epoch = epoch;
+        g->start_scope = ENGINE_START_ALL;
+        g->probe_addresses = g->lease_expired = false;
+        g->pending_report = ENGINE_STARTED;
+        g->was_fully_started = true;
+        group_set_state(g, GROUP_ADOPTING);
+        g->stepping = true; /* Start all probes before acting on the first result. */
+        for (size_t i = 0; i < g->count; i++) {
+                g->resource[i]->epoch = epoch;
+                resource_probe(g->resource[i], false);
+        }
+        g->stepping = false;
+        group_run_state_machine(g);
 }

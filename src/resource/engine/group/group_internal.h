@@ -5,13 +5,9 @@
  *   dispatch.c         operations that apply to every resource, and queries
  *   freeze.c           freezing a group instead of stopping it
  *   independent.c      resources without which the group keeps running
- *   runs_in.c          resources that run in another resource (runs-in)
- *   lifecycle.c        creating and freeing a group
  *   maintenance.c      which resources are in maintenance
  *   live_migration.c   live migration
- *   commands.c         the commands to start, stop and adopt a group
  *   stray_resources.c  resources that were started outside haven, and the end of maintenance
- *   problems.c         the group's entries in the cluster's list of problems
  *   reload.c           applying a reloaded configuration */
 #pragma once
 
@@ -165,9 +161,6 @@ bool group_is_coming_up(const struct resource_group *g);
  * follow immediately. */
 bool group_stop_resource(struct resource_group *g, struct resource *r);
 void group_start_again(struct resource_group *g);
-/* The callbacks of the timers `retry_timer` and `step_timer`. */
-void group_on_retry_timer(void *user);
-void group_on_step_timer(void *user);
 /* Schedules another step after a short delay, to poll conditions of other groups and other nodes. */
 void group_schedule_poll(struct resource_group *g);
 
@@ -185,10 +178,6 @@ bool group_waits_for_dependency_reload(const struct resource_group *g);
  * will not come up. */
 void group_end_reloading(struct resource_group *g);
 
-/* Prepares the stop of `r` if `r` runs inside another resource, its host (runs_in.c). Returns false if `r`
- * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
- * whether another step should follow immediately. */
-bool group_prepare_nested_resource_stop(struct resource_group *g, struct resource *r, bool *ret_more);
 /* Returns true if `r` runs inside another resource (setting `runs-in`) that has failed and is stopped next. A
  * failed stop of `r` is then not final. */
 bool group_has_host_resource_failed(const struct resource_group *g, const struct resource *r);

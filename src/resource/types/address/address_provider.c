@@ -13,7 +13,6 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "net/cloud/account.h"
-#include "net/cloud/settings.h"
 #include "resource/engine/exec/program.h"
 
 #include <errno.h>

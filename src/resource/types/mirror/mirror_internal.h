@@ -2,7 +2,6 @@
  *
  *   resource/types/mirror/mirror.c             runs haven-mirror and exchanges messages with it
  *   resource/types/mirror/eligibility.c         applies cluster/replication/mirror_placement.h
- *   resource/types/mirror/problems.c    raises the mirror's problems
  *   resource/types/mirror/switchover.c  makes sure that a switchover loses no files */
 #pragma once
 
@@ -85,12 +84,6 @@ struct mirror_resource {
 /* Defined in resource/types/mirror/mirror.c. */
 /* Asks haven-mirror to report its state immediately. */
 void mirror_request_status(struct mirror_resource *m);
-/* Returns true if the primary's status `s` lists a connection from `receiver`, which names a node or a host
- * outside the cluster that gets a copy of the files. */
-bool mirror_is_receiver_connected(const struct mirror_status *s, const char *receiver);
-
-/* Defined in resource/types/mirror/problems.c. */
-void mirror_resource_report_problems(struct resource *r, const struct problem_sink *to);
 
 /* Defined in resource/types/mirror/eligibility.c. */
 /* Returns true if another node is the primary and is online. */

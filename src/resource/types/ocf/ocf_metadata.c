@@ -189,12 +189,15 @@ span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool pro
                                                               : metadata->interval;
 }
 
-bool ocf_metadata_supports_reload(const struct ocf_metadata *metadata)
+/* Returns true if the agent has the action reload-agent. */
+static bool ocf_metadata_supports_reload(const struct ocf_metadata *metadata)
 {
         return metadata->reloadable != NULL;
 }
 
-bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter)
+/* Returns true if the action reload-agent can apply a change of `parameter`, which has the form
+ * NAME=VALUE. */
+static bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter)
 {
         char name[256];
 

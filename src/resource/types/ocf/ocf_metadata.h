@@ -33,11 +33,6 @@ bool ocf_metadata_is_pending(const struct ocf_metadata *metadata, const struct c
 span ocf_metadata_action_timeout(const struct ocf_metadata *metadata, const struct config_resource *c,
                                  enum program_action action);
 span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool promoted);
-/* Returns true if the agent has the action reload-agent. */
-bool ocf_metadata_supports_reload(const struct ocf_metadata *metadata);
-/* Returns true if the action reload-agent can apply a change of `parameter`, which has the form
- * NAME=VALUE. */
-bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter);
 
 /* The changed parameters that the agent's action reload-agent can apply to a running OCF resource. */
 

@@ -1,4 +1,4 @@
-/* The resource type `service`, a systemd unit. readiness.c checks whether this node could start the unit.
+/* The resource type `service`, a systemd unit.
  *
  * Every notification, such as a finished job, a property change or a reconnection, only triggers a query of
  * the unit's current state. The reply is interpreted according to the state of the resource (starting,
@@ -7,15 +7,15 @@
  *
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
  * come back, and has recovered once it stays up for a while. */
-#include "resource/types/service/service_internal.h"
-
 #include "base/duration.h"
 #include "base/problem/readiness.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/engine/resource_ops.h"
 #include "resource/types/service/systemd_bus.h"
+#include "resource/types/service/unit_command.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +24,46 @@
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
+
+#define JOB_PATH_SIZE 96
+
+struct service_resource {
+        struct resource r;
+        struct systemd_unit *unit;
+        struct loop_timer *retry_timer; /* Repeats the pending state query or command to systemd. */
+        /* The last command that was sent to systemd during the current start or stop. */
+        enum systemd_command last_command;
+        bool command_sent;       /* `last_command` is valid. */
+        bool command_answered;   /* systemd has responded to `last_command`. */
+        char job[JOB_PATH_SIZE]; /* The path of systemd's job for `last_command`; "" if unknown. */
+        char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
+        /* Since when the systemd unit of a started resource has been down or unstable; 0 if it is healthy. */
+        instant unstable_since;
+        bool up; /* The systemd unit was active at the last query. Used only while `unstable_since` is set. */
+        bool stopped_externally; /* The systemd unit was stopped outside haven, and no job is starting it. */
+        bool frozen_externally;  /* The unit was frozen outside haven when it was last seen not up. */
+        /* The descriptor of the file whose lock keeps the unit running at system shutdown
+         * (systemd_unit_delay_shutdown()), or -1. */
+        int shutdown_lock_fd;
+        /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
+        bool external_job_seen;
+        bool running; /* At the last query, the unit was a service with a running process. */
+        /* At the last query, the unit had died while it was frozen, and systemd refused every job for it. */
+        bool stuck;
+        uint64_t active_since; /* From the last query before haven froze the unit. */
+        bool freezer_busy;     /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
+        bool frozen;           /* haven has frozen the systemd unit, so the next start only thaws it. */
+        bool exited;           /* At the last query, the unit was active although its process had exited. */
+        const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
+        struct readiness_check readiness;
+        struct unit_command command; /* The unit's command, as systemd last reported it. */
+        struct prerequisites *prerequisites;
+};
+
+static inline struct service_resource *as_service_resource(struct resource *r)
+{
+        return (struct service_resource *)r;
+}
 
 #define SIGKILL_EXIT_TIMEOUT span_s(5)
 /* The delay before a request is repeated while systemd is not on the bus. systemd is typically unreachable
@@ -36,6 +76,87 @@
  * havend time to begin stopping the group. */
 #define EXTERNAL_STOP_GRACE       span_ms(500)
 #define LOAD_STATE_QUERY_INTERVAL span_s(20)
+
+/* Checks whether this node could start a `service` resource: systemd must be reachable and able to load the
+ * unit, and the unit's user and program must exist. */
+
+#define LOAD_STATE_QUERY_TIMEOUT span_s(15)
+
+/* Implements systemd_unit_callbacks.on_load_failed: records that systemd is unreachable. `user` is the struct
+ * service_resource. */
+static void service_resource_on_load_failed(void *user, const char *error)
+{
+        struct service_resource *s = user;
+
+        readiness_record_failure(&s->readiness, instant_now(), &problem_systemd_unreachable,
+                                 "cannot query systemd: %s", error);
+}
+
+/* Implements systemd_unit_callbacks.on_load_state: records the unit's command, and whether systemd can load
+ * the unit. `user` is the struct service_resource. */
+static void service_resource_on_load_state(void *user, const char *load_state,
+                                           const struct unit_command *command)
+{
+        struct service_resource *s = user;
+
+        if (strcmp(s->command.program, command->program) != 0 ||
+            strcmp(s->command.user, command->user) != 0) {
+                /* The systemd unit's program or user has changed, so discard the cached check that they
+                 * exist. */
+                prerequisites_free(s->prerequisites);
+                s->prerequisites = NULL;
+        }
+        s->command = *command;
+        /* systemd does not signal every change of FreezerState. */
+        if (s->stuck || s->r.state == RESOURCE_STARTED)
+                systemd_unit_query_state(s->unit);
+        if (strcmp(load_state, "loaded") == 0)
+                readiness_record_success(&s->readiness, instant_now());
+        else
+                readiness_record_failure(&s->readiness, instant_now(), &problem_unit_not_loadable,
+                                         "systemd cannot load %s: its load state is '%s'",
+                                         s->r.config.service.unit, load_state);
+}
+
+/* Checks that the systemd unit's user and program exist. The user's access to the program is not tested,
+ * because the unit can grant groups and privileges. */
+static void check_unit_prerequisites(struct service_resource *s, const struct problem_sink *to)
+{
+        const struct unit_command *c = &s->command;
+        const struct prerequisite list[] = {
+                {PREREQUISITE_USER, c->user},
+                {PREREQUISITE_PRE_START_MARKER, c->has_preparation ? s->r.config.service.unit : NULL},
+                {PREREQUISITE_SYSTEMD_PROGRAM, c->program},
+        };
+
+        if (c->program[0] || c->user[0])
+                prerequisites_check(&s->prerequisites, &s->r, list, ARRAY_SIZE(list), to);
+}
+
+/* Implements resource_ops.report_problems: reports to `to` why this node could not start the unit, and
+ * queries systemd again when that is due. */
+static void service_resource_report_problems(struct resource *r, const struct problem_sink *to)
+{
+        struct readiness_check *check = &as_service_resource(r)->readiness;
+        struct problem_sink about = *to;
+
+        if (check->running && instant_reached(to->now, instant_add(check->started, LOAD_STATE_QUERY_TIMEOUT)))
+                readiness_record_failure(check, to->now, &problem_systemd_unreachable,
+                                         "systemd has not answered within 15 s");
+        if (readiness_begin_if_due(check, to) &&
+            systemd_unit_query_load_state(as_service_resource(r)->unit) < 0)
+                readiness_record_failure(check, to->now, &problem_systemd_unreachable, "%s",
+                                         systemd_bus_last_error(r->context->bus));
+        if (check->failures > 0 && check->type == &problem_systemd_unreachable)
+                /* Report the problem against systemd itself, so that all services of the group share one
+                 * entry. */
+                about.object = "program systemd";
+        readiness_report(check, &about);
+        if (as_service_resource(r)->stuck)
+                problem_raise(to, &problem_unit_stuck_frozen,
+                              "the process of %s died while the unit was frozen", r->config.service.unit);
+        check_unit_prerequisites(as_service_resource(r), to);
+}
 
 static bool is_unit_up(const struct systemd_unit_state *state)
 {

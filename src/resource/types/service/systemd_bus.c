@@ -1,18 +1,69 @@
-/* Maintains the sd-bus connection to systemd in haven-core's event loop: dispatches signals, and
- * reconnects after failures. systemd_unit.c sends the requests. */
-#include "resource/types/service/systemd_bus_internal.h"
+/* Maintains the sd-bus connection to systemd in haven-core's event loop: sends asynchronous queries and
+ * commands, passes replies and signals to the units' callbacks, and reconnects after failures. */
+#include "resource/types/service/systemd_bus.h"
 
 #include "base/clock.h"
 #include "base/handle.h"
 #include "base/instant.h"
+#include "base/log.h"
+#include "base/parse.h"
+#include "base/system/libsystemd.h"
+#include "base/text.h"
+#include "resource/types/service/unit_command.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#define SYSTEMD_BUS_NAME     "org.freedesktop.systemd1"
+#define MANAGER_PATH         "/org/freedesktop/systemd1"
+#define MANAGER_INTERFACE    "org.freedesktop.systemd1.Manager"
+#define UNIT_PATH_PREFIX     "/org/freedesktop/systemd1/unit"
+#define UNIT_INTERFACE       "org.freedesktop.systemd1.Unit"
+#define PROPERTIES_INTERFACE "org.freedesktop.DBus.Properties"
+
+struct systemd_bus {
+        uv_loop_t *loop;
+        struct libsystemd lib;
+        sd_bus *bus; /* NULL while disconnected. */
+        sd_bus_slot *job_match, *name_owner_match;
+        struct loop_watch *watch;
+        struct loop_timer *timer; /* For sd-bus's timeouts, or the next connection attempt. */
+        bool was_connected;       /* A connection has been established at least once. */
+        bool processing;
+        unsigned major, minor; /* The version of systemd; 0 if unknown. */
+        struct systemd_unit *units;
+        /* The cursor of a loop that invokes a callback for every unit: the next unit to visit.
+         * systemd_unit_free() advances this pointer if a callback frees that unit. */
+        struct systemd_unit *next;
+        char last_error[160];
+};
+
+struct systemd_unit {
+        struct systemd_bus *b;
+        struct systemd_unit *next;
+        const struct systemd_unit_callbacks *events;
+        void *user;
+        sd_bus_slot *property_match;
+        /* A query of the state consists of three requests, which systemd answers in this order. The first two
+         * replies are collected in `state`. */
+        sd_bus_slot *freezer_query, *timestamp_query, *state_query;
+        struct systemd_unit_state state;
+        bool query_again; /* Another query was requested while one was in progress. */
+        sd_bus_slot *load_query;
+        sd_bus_slot *call;
+        enum systemd_command command; /* The command whose reply is awaited through the slot `call`. */
+        /* `id` is the unit's primary name in systemd, and `path` its D-Bus object path. Both are NULL until
+         * the first query is answered. */
+        char *id;
+        char *path;
+        char name[]; /* The name in the configuration. */
+};
 
 #define NAME_OWNER_CHANGED_MATCH                                                                             \
         "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"                      \
@@ -39,7 +90,8 @@ static void disconnect_bus(struct systemd_bus *b, int error)
         loop_timer_set(b->timer, RECONNECT_DELAY);
 }
 
-void systemd_bus_update_poll_and_timer(struct systemd_bus *b)
+/* Updates the poll events and the timer to what sd-bus is waiting for. */
+static void systemd_bus_update_poll_and_timer(struct systemd_bus *b)
 {
         uint64_t until = UINT64_MAX;
         int events = b->lib.sd_bus_get_events(b->bus);
@@ -102,7 +154,9 @@ static int on_properties_changed(sd_bus_message *m, void *user, sd_bus_error *re
         return 0;
 }
 
-int systemd_bus_subscribe_to_unit(struct systemd_unit *u)
+/* Subscribes to the unit's property changes. The object path must be known from an earlier query, because a
+ * match without a path would receive the signals of all units. */
+static int systemd_bus_subscribe_to_unit(struct systemd_unit *u)
 {
         struct systemd_bus *b = u->b;
 
@@ -147,7 +201,8 @@ static int subscribe_to_manager(struct systemd_bus *b)
                                                MANAGER_INTERFACE, "Subscribe", NULL, NULL, NULL);
 }
 
-void systemd_bus_notify_reconnected(struct systemd_bus *b)
+/* Calls `on_reconnected` for every unit. A callback may free units. */
+static void systemd_bus_notify_reconnected(struct systemd_bus *b)
 {
         /* The `on_reconnected` callbacks send new requests. Errors need no handling here: if the connection
          * is broken again, the next call of process_messages() detects that. */
@@ -189,7 +244,9 @@ static int add_signal_matches(struct systemd_bus *b)
         return r;
 }
 
-int systemd_bus_connect(struct systemd_bus *b)
+/* Opens the D-Bus connection to systemd, which must not be open yet. Returns 0, or a negative errno with the
+ * reason in `last_error`. */
+static int systemd_bus_connect(struct systemd_bus *b)
 {
         int r = libsystemd_load(&b->lib);
 
@@ -257,4 +314,435 @@ void systemd_bus_free(struct systemd_bus *b)
 const char *systemd_bus_last_error(const struct systemd_bus *b)
 {
         return b->last_error;
+}
+
+#define SPAWN_ERROR_PREFIX "org.freedesktop.DBus.Error.Spawn."
+#define SERVICE_SUFFIX     ".service"
+#define FLOCK_PATH         "/usr/bin/flock"
+/* The stop timeout of the transient unit that delays a service's stop at system shutdown
+ * (systemd_unit_delay_shutdown()). It can be infinite: that unit only waits for a lock that is released when
+ * haven-core exits, and havend limits the duration of its own shutdown. */
+#define SHUTDOWN_DELAY_UNIT_STOP_TIMEOUT UINT64_MAX
+#define SHUTDOWN_DELAY_UNIT_NAME_SIZE    300
+
+/* ---- Units ---- */
+
+struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
+                                      const struct systemd_unit_callbacks *events, void *user)
+{
+        struct systemd_unit *u = calloc(1, sizeof(*u) + strlen(unit) + 1);
+
+        if (!u)
+                return NULL;
+        u->b = b;
+        u->events = events;
+        u->user = user;
+        strcpy(u->name, unit);
+        u->next = b->units;
+        b->units = u;
+        return u;
+}
+
+void systemd_unit_free(struct systemd_unit *u)
+{
+        if (!u)
+                return;
+        if (u->b->lib.handle) {
+                u->b->lib.sd_bus_slot_unref(u->property_match);
+                u->b->lib.sd_bus_slot_unref(u->freezer_query);
+                u->b->lib.sd_bus_slot_unref(u->timestamp_query);
+                u->b->lib.sd_bus_slot_unref(u->state_query);
+                u->b->lib.sd_bus_slot_unref(u->load_query);
+                u->b->lib.sd_bus_slot_unref(u->call);
+        }
+        if (u->b->next == u)
+                u->b->next = u->next;
+        for (struct systemd_unit **at = &u->b->units; *at; at = &(*at)->next)
+                if (*at == u) {
+                        *at = u->next;
+                        break;
+                }
+        free(u->id);
+        free(u->path);
+        free(u);
+}
+
+/* ---- Replies from systemd ---- */
+
+static enum systemd_error classify_error(const char *name)
+{
+        static char *const away[] = {
+                "org.freedesktop.DBus.Error.NoReply",
+                "org.freedesktop.DBus.Error.Disconnected",
+                "org.freedesktop.DBus.Error.ServiceUnknown",
+                "org.freedesktop.DBus.Error.NameHasNoOwner",
+                "org.freedesktop.DBus.Error.Timeout",
+                "org.freedesktop.DBus.Error.TimedOut",
+                "org.freedesktop.systemd1.ShuttingDown", /* D-Bus is stopping, and will come back. */
+                NULL};
+        static char *const never[] = {"org.freedesktop.systemd1.NoSuchUnit",
+                                      "org.freedesktop.systemd1.LoadFailed",
+                                      "org.freedesktop.systemd1.UnitMasked",
+                                      "org.freedesktop.systemd1.BadUnitSetting",
+                                      "org.freedesktop.systemd1.OnlyByDependency",
+                                      "org.freedesktop.systemd1.JobTypeNotApplicable",
+                                      "org.freedesktop.DBus.Error.InvalidArgs",
+                                      "org.freedesktop.DBus.Error.AccessDenied",
+                                      NULL};
+
+        /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
+         * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are
+         * temporary, unless this machine does not run systemd at all. */
+        if (text_is_listed(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
+                return libsystemd_has_manager() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
+        return text_is_listed(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
+}
+
+/* Returns true if `m` is an error reply, and classifies the error. Sets `last_error` if systemd did not
+ * respond, and clears it otherwise. */
+static bool parse_error_reply(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
+                              const char **ret_text)
+{
+        const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
+
+        b->last_error[0] = '\0';
+        if (!error)
+                return false;
+        *ret_kind = classify_error(error->name);
+        *ret_text = error->message ? error->message : error->name;
+        if (*ret_kind == SYSTEMD_ERROR_UNREACHABLE)
+                snprintf(b->last_error, sizeof(b->last_error), "systemd does not respond: %s", *ret_text);
+        return true;
+}
+
+/* Stores the unit's primary name and object path. Returns 1 if the path has changed, 0 if it has not, or
+ * -ENOMEM. After a change, the caller must subscribe to the D-Bus signals of the new path. */
+static int store_unit_identity(struct systemd_unit *u, const char *id, const char *path)
+{
+        if (u->path && !strcmp(u->path, path))
+                return 0;
+        char *new_id = strdup(id), *new_path = strdup(path);
+        if (!new_id || !new_path) {
+                free(new_id);
+                free(new_path);
+                return -ENOMEM;
+        }
+        free(u->id);
+        free(u->path);
+        u->id = new_id;
+        u->path = new_path;
+        return 1;
+}
+
+static bool is_access_denied(const struct systemd_bus *b, sd_bus_message *m)
+{
+        const sd_bus_error *e = b->lib.sd_bus_message_get_error(m);
+
+        return e && e->name && strcmp(e->name, "org.freedesktop.DBus.Error.AccessDenied") == 0;
+}
+
+/* Before version 246, systemd has no FreezerState, and replies with an error. */
+static int on_freezer_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const char *freezer;
+
+        (void)ret_error;
+        if (!u->b->lib.sd_bus_message_get_error(m) &&
+            u->b->lib.sd_bus_message_read(m, "v", "s", &freezer) > 0)
+                u->state.frozen = strcmp(freezer, "running") != 0 && strcmp(freezer, "thawing") != 0;
+        return 0;
+}
+
+static int on_timestamp_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+
+        (void)ret_error;
+        if (!u->b->lib.sd_bus_message_get_error(m))
+                u->b->lib.sd_bus_message_read(m, "v", "t", &u->state.active_since);
+        return 0;
+}
+
+static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        struct systemd_unit_state state = u->state;
+        const char *id, *about, *load, *follows, *path, *job_path, *text;
+        enum systemd_error error;
+        uint32_t job;
+        int r;
+
+        (void)ret_error;
+        u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
+        if (parse_error_reply(u->b, m, &error, &text)) {
+                /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because
+                 * SYSTEMD_ERROR_PERMANENT would mean that the unit is unusable. */
+                bool denied = error == SYSTEMD_ERROR_PERMANENT && is_access_denied(u->b, m);
+                u->events->on_query_failed(u->user, denied ? SYSTEMD_ERROR_REFUSED : error, text);
+                return 0;
+        }
+        r = u->b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, &id, &about, &load, &state.active,
+                                          &state.sub, &follows, &path, &job, &state.job, &job_path);
+        if (r < 0) {
+                u->events->on_query_failed(u->user, SYSTEMD_ERROR_REFUSED,
+                                           "cannot parse systemd's reply to a query about the unit");
+                return 0;
+        }
+        if (r == 0) {
+                u->events->on_query_failed(
+                        u->user, SYSTEMD_ERROR_PERMANENT,
+                        "systemd does not accept the configured name as a unit name; correct the name of the service section");
+                return 0;
+        }
+        r = store_unit_identity(u, id, path);
+        /* The state is incomplete if the unit's properties were not requested from its present path. The new
+         * query also finds a change that happened before the subscription. */
+        if (r > 0) {
+                systemd_bus_subscribe_to_unit(u);
+                systemd_unit_query_state(u);
+                return 0;
+        }
+        if (u->query_again)
+                systemd_unit_query_state(u);
+        u->events->on_state(u->user, &state);
+        return 0;
+}
+
+static int on_unit_properties(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const sd_bus_error *error = u->b->lib.sd_bus_message_get_error(m);
+        struct unit_command command;
+
+        (void)ret_error;
+        u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
+        if (error)
+                u->events->on_load_failed(u->user, error->message ? error->message : error->name);
+        else if (unit_command_read(&u->b->lib, m, &command) < 0)
+                u->events->on_load_failed(u->user, "cannot parse the properties of the unit");
+        else
+                u->events->on_load_state(u->user, "loaded", &command);
+        return 0;
+}
+
+static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        struct systemd_bus *b = u->b;
+        const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
+        /* This default remains if the unit name is invalid, because systemd then omits the unit from its
+         * reply. */
+        const char *load = "bad-name";
+        const char *path = NULL;
+
+        (void)ret_error;
+        u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
+        if (error)
+                u->events->on_load_failed(u->user, error->message ? error->message : error->name);
+        else if (b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, NULL, NULL, &load, NULL, NULL, NULL, &path,
+                                            NULL, NULL, NULL) < 0)
+                u->events->on_load_failed(u->user, "cannot parse systemd's reply to a query about the unit");
+        else if (strcmp(load, "loaded") != 0)
+                u->events->on_load_state(u->user, load, &(struct unit_command){0});
+        else if (b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME, path,
+                                                 PROPERTIES_INTERFACE, "GetAll", on_unit_properties, u, "s",
+                                                 "") < 0)
+                u->events->on_load_failed(u->user, "cannot request the properties of the unit");
+        return 0;
+}
+
+static int on_command_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const char *text = "";
+        enum systemd_error error;
+
+        (void)ret_error;
+        u->call = u->b->lib.sd_bus_slot_unref(u->call);
+        if (parse_error_reply(u->b, m, &error, &text)) {
+                u->events->on_command_failed(u->user, u->command, error, text);
+                return 0;
+        }
+        if ((u->command == SYSTEMD_START || u->command == SYSTEMD_STOP) &&
+            u->b->lib.sd_bus_message_read(m, "o", &text) < 0)
+                text = "";
+        u->events->on_command_accepted(u->user, u->command, text);
+        return 0;
+}
+
+/* ---- Requests to systemd ---- */
+
+static int handle_send_result(struct systemd_bus *b, int r)
+{
+        if (r < 0) {
+                snprintf(b->last_error, sizeof(b->last_error), "cannot send a request to systemd: %s",
+                         strerror(-r));
+                return r;
+        }
+        if (!b->processing)
+                systemd_bus_update_poll_and_timer(b);
+        return 0;
+}
+
+static int query_property(struct systemd_unit *u, sd_bus_slot **slot, const char *name,
+                          sd_bus_message_handler_t on_reply)
+{
+        struct systemd_bus *b = u->b;
+
+        *slot = b->lib.sd_bus_slot_unref(*slot);
+        if (!u->path)
+                return 0;
+        return b->lib.sd_bus_call_method_async(b->bus, slot, SYSTEMD_BUS_NAME, u->path, PROPERTIES_INTERFACE,
+                                               "Get", on_reply, u, "ss", UNIT_INTERFACE, name);
+}
+
+/* Clears the unit's failure, and the count of starts that StartLimitBurst= limits. */
+static int reset_unit_failure(struct systemd_unit *u)
+{
+        return u->b->lib.sd_bus_call_method_async(u->b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                  MANAGER_INTERFACE, "ResetFailedUnit", NULL, NULL, "s",
+                                                  u->name);
+}
+
+int systemd_unit_query_state(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+        int r = b->bus ? 0 : systemd_bus_connect(b);
+
+        if (r < 0)
+                return r;
+        /* Do not replace a pending query: if changes arrived faster than replies, no query would finish. */
+        u->query_again = u->state_query != NULL;
+        if (u->state_query)
+                return 0;
+        u->state = (struct systemd_unit_state){0};
+        r = query_property(u, &u->freezer_query, "FreezerState", on_freezer_reply);
+        if (r >= 0)
+                r = query_property(u, &u->timestamp_query, "ActiveEnterTimestampMonotonic",
+                                   on_timestamp_reply);
+        if (r >= 0)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->state_query, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE, "ListUnitsByNames", on_state_reply, u,
+                                                    "as", 1, u->name);
+        return handle_send_result(b, r);
+}
+
+int systemd_unit_query_load_state(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+
+        if (!b->bus) {
+                int r = systemd_bus_connect(b);
+                if (r < 0)
+                        return r;
+                /* The reconnection timer normally calls `on_reconnected` for all units after it has
+                 * reconnected. systemd_bus_connect() has just canceled that timer, so notify the units
+                 * here. */
+                systemd_bus_notify_reconnected(b);
+        }
+        u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
+        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME,
+                                                                     MANAGER_PATH, MANAGER_INTERFACE,
+                                                                     "ListUnitsByNames", on_load_state, u,
+                                                                     "as", 1, u->name));
+}
+
+int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order)
+{
+        struct systemd_bus *b = u->b;
+        int r = b->bus ? 0 : systemd_bus_connect(b);
+
+        if (r < 0)
+                return r;
+        u->call = b->lib.sd_bus_slot_unref(u->call);
+        u->command = order;
+        /* haven limits the rate of its own attempts. If systemd counted them too, it would refuse a start that
+         * could succeed. */
+        if (order == SYSTEMD_START)
+                reset_unit_failure(u);
+        if (order == SYSTEMD_KILL)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE, "KillUnit", on_command_reply, u, "ssi",
+                                                    u->name, "all", (int32_t)SIGKILL);
+        else if (order == SYSTEMD_FREEZE || order == SYSTEMD_THAW)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE,
+                                                    order == SYSTEMD_FREEZE ? "FreezeUnit" : "ThawUnit",
+                                                    on_command_reply, u, "s", u->name);
+        else
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE,
+                                                    order == SYSTEMD_START ? "StartUnit" : "StopUnit",
+                                                    on_command_reply, u, "ss", u->name, "replace");
+        return handle_send_result(b, r);
+}
+
+static int on_shutdown_delay_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_bus *b = user;
+        const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
+
+        (void)ret_error;
+        if (error && strcmp(error->name, "org.freedesktop.systemd1.UnitExists") != 0)
+                log_warning(
+                        "cannot tell systemd to stop havend before its services at shutdown, so services might stop before haven has moved them to another node: %s",
+                        error->message ? error->message : error->name);
+        return 0;
+}
+
+/* Builds the name of the transient unit that systemd_unit_delay_shutdown() creates to delay this unit's stop.
+ * '@' is replaced so that the name never denotes a template instance. */
+static void format_shutdown_delay_unit_name(const struct systemd_unit *u,
+                                            char name[static SHUTDOWN_DELAY_UNIT_NAME_SIZE])
+{
+        size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);
+        bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE_SUFFIX);
+
+        text_format(name, SHUTDOWN_DELAY_UNIT_NAME_SIZE, "haven-keeps-%s%s", u->name,
+                    service ? "" : SERVICE_SUFFIX);
+        for (char *c = strchr(name, '@'); c; c = strchr(c, '@'))
+                *c = '-';
+}
+
+void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
+{
+        static const char properties[] = "ssa(sv)a(sa(sv))";
+        struct systemd_bus *b = u->b;
+        char name[SHUTDOWN_DELAY_UNIT_NAME_SIZE], about[SHUTDOWN_DELAY_UNIT_NAME_SIZE];
+
+        if (!b->bus)
+                return;
+        format_shutdown_delay_unit_name(u, name);
+        snprintf(about, sizeof(about), "Keeps %s running until haven stops it", u->name);
+        /* clang-format off */
+        handle_send_result(b, b->lib.sd_bus_call_method_async(
+                b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_shutdown_delay_unit_reply, b,
+                properties, name, "fail", 10,
+                "Description", "s", about,
+                "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
+                "Conflicts", "as", 1, "shutdown.target",
+                "Before", "as", 1, "shutdown.target",
+                "After", "as", 1, u->name,
+                "PartOf", "as", 1, "havend.service",
+                "Type", "s", "oneshot",
+                "RemainAfterExit", "b", 1,
+                "TimeoutStopUSec", "t", SHUTDOWN_DELAY_UNIT_STOP_TIMEOUT,
+                "ExecStop", "a(sasb)", 1, FLOCK_PATH, 4, FLOCK_PATH, "--shared", lock, "/bin/true", 1,
+                0));
+        /* clang-format on */
+}
+
+void systemd_unit_request_unload(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+        char name[SHUTDOWN_DELAY_UNIT_NAME_SIZE];
+
+        if (!b->bus)
+                return;
+        /* The unit that delays the shutdown refers to this one. */
+        format_shutdown_delay_unit_name(u, name);
+        b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE,
+                                        "StopUnit", NULL, NULL, "ss", name, "replace");
+        handle_send_result(b, reset_unit_failure(u));
 }

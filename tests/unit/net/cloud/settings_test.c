@@ -1,5 +1,5 @@
 /* The settings that haven-cloud gets. The default URLs are compared as text; nothing contacts them. */
-#include "net/cloud/settings.h"
+#include "net/cloud/account.h"
 
 #include "base/text.h"
 #include "config/output/diff.h"
