@@ -6,7 +6,6 @@
 #include <stddef.h>
 
 #define PROBLEM_REPORT_ENTRIES_MAX 128 /* maximum number of problems in the report of one node */
-#define PROBLEM_REPORT_BYTES_MAX   ((size_t)PROBLEM_REPORT_ENTRIES_MAX * 1024)
 
 /* A growable array of problems. A zeroed struct is a valid empty list. */
 struct problem_list {

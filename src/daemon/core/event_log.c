@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/path.h"
+#include "base/text.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -111,7 +112,7 @@ static void pressure_describe(char *text, size_t size)
         size_t n = 0;
 
         text[0] = '\0';
-        for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(resources); i++) {
                 double percent = read_pressure_avg10(resources[i]);
                 if (percent < REPORT_THRESHOLD_PERCENT || n >= size)
                         continue;

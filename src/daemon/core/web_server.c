@@ -5,6 +5,7 @@
 #include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/memory_file.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
@@ -157,10 +158,8 @@ static char *join_arguments(const struct web_arguments *w)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = open_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
-        if (!to)
-                abort(); /* Out of memory; the supervisor restarts this process. */
         for (size_t i = 1; i < w->count; i++)
                 fprintf(to, "%s\n", w->argv[i]);
         fclose(to);

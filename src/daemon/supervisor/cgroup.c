@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "state/paths.h"
@@ -29,7 +30,7 @@
  * (cgroups(7)). */
 static bool parse_cgroup_v2_path(const char *cgroup, char *own, size_t size)
 {
-        const char *line = strncmp(cgroup, "0::", 3) == 0 ? cgroup : strstr(cgroup, "\n0::");
+        const char *line = text_starts_with(cgroup, "0::") ? cgroup : strstr(cgroup, "\n0::");
 
         if (!line)
                 return false;
@@ -72,7 +73,7 @@ static bool parse_cgroup2_mount(const char *line, size_t n, char root[static PAT
         memcpy(text, line, n);
         text[n] = '\0';
         const char *type = strstr(text, " - ");
-        if (!type || strncmp(type + 3, "cgroup2 ", 8) != 0)
+        if (!type || !text_starts_with(type + 3, "cgroup2 "))
                 return false;
         for (int field = 0; field < 3; field++)
                 if (!strsep(&rest, " "))
@@ -142,10 +143,9 @@ bool cgroup_is_database_process(const char *path, pid_t pid)
  * this race. */
 static void kill_each_process(const char *dir)
 {
-        char path[PATH_SIZE + 64], line[32];
+        char line[32];
 
-        snprintf(path, sizeof(path), "%s/cgroup.procs", dir);
-        FILE *procs = fopen(path, "re");
+        auto_fclose FILE *procs = file_open_stream(PATH_FORMAT("%s/cgroup.procs", dir));
         if (!procs)
                 return;
         while (fgets(line, sizeof(line), procs)) {
@@ -153,7 +153,6 @@ static void kill_each_process(const char *dir)
                 if (pid > 1)
                         kill((pid_t)pid, SIGKILL);
         }
-        fclose(procs);
 }
 
 /* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or
@@ -221,7 +220,7 @@ static int move_processes(const char *from, const char *to)
         if ((size_t)snprintf(path, sizeof(path), "%s/cgroup.procs", from) >= sizeof(path))
                 return -ENAMETOOLONG;
         for (int i = 0; i < DRAIN_ATTEMPTS_MAX; i++) {
-                FILE *procs = fopen(path, "re");
+                auto_fclose FILE *procs = file_open_stream(path);
                 bool empty = true;
                 int error = 0;
                 if (!procs)
@@ -233,7 +232,6 @@ static int move_processes(const char *from, const char *to)
                         error = atoi(line) > 0 ? file_write_value(PATH_FORMAT("%s/cgroup.procs", to), line)
                                                : -EPERM;
                 }
-                fclose(procs);
                 if (empty || (error && error != -ESRCH))
                         return error;
                 if (i > 0)

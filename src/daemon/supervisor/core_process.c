@@ -2,6 +2,7 @@
  * stops it at shutdown. */
 #include "daemon/supervisor/supervisor.h"
 
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -162,8 +163,7 @@ bool supervisor_read_core_status(struct supervisor *s)
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return false;
         if (n <= 0) { /* The socket is closed; SIGCHLD will report the exit. */
-                close(s->control);
-                s->control = -1;
+                cleanup_close(&s->control);
                 return false;
         }
         for (ssize_t i = 0; i < n; i++) {
@@ -224,8 +224,7 @@ static bool try_fallback_executable(struct supervisor *s, const char *how, bool 
         if (s->fallback_core_fd == -1 || s->use_fallback)
                 return false;
         if (!exited_early) { /* The new executable has run long enough to be trusted. */
-                close(s->fallback_core_fd);
-                s->fallback_core_fd = -1;
+                cleanup_close(&s->fallback_core_fd);
                 return false;
         }
         log_error(
@@ -269,9 +268,7 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
 
         while (s->control != -1 && supervisor_read_core_status(s))
                 ; /* Read the remaining status lines. */
-        if (s->control != -1)
-                close(s->control);
-        s->control = -1;
+        cleanup_close(&s->control);
         s->core = 0;
         format_wait_status(status, how, sizeof(how));
         if (s->replacing_core) {

@@ -1,6 +1,7 @@
 /* Moves havend into the background, and reports its state to the waiting parent process and to systemd. */
 #include "daemon/supervisor/supervisor.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 
 #include <errno.h>
@@ -67,8 +68,7 @@ void supervisor_report_ready(struct supervisor *s)
                 if (write(s->parent, "", 1) != 1)
                         log_warning(
                                 "the parent process exited before havend could report its successful start; havend keeps running");
-                close(s->parent);
-                s->parent = -1;
+                cleanup_close(&s->parent);
         }
         log_info("started: core pid %d (the haven-core process), boot counter %llu", (int)s->core,
                  (unsigned long long)s->shared->boot);
@@ -88,11 +88,10 @@ void supervisor_notify_systemd(const char *state)
         memcpy(to.sun_path, path, n);
         if (path[0] == '@')
                 to.sun_path[0] = '\0';
-        int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return;
         if (sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&to,
                    (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n)) == -1)
                 log_warning("systemd: cannot send the notification '%s': %s", state, strerror(errno));
-        close(fd);
 }

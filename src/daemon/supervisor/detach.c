@@ -9,6 +9,8 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/supervisor/cgroup.h"
@@ -70,7 +72,7 @@ static int read_detach_record(const char *directory, char path[static PATH_SIZE]
                 return -EBADMSG;
         /* Accept only one of haven's cgroups, because kill_detached_processes() may kill its processes. */
         const char *name = strrchr(ret_record->cgroup, '/');
-        return name && strncmp(name, "/haven.", strlen("/haven.")) == 0 ? 0 : -EBADMSG;
+        return name && text_starts_with(name, "/haven.") ? 0 : -EBADMSG;
 }
 
 static void remove_detach_record(const struct supervisor *s)
@@ -184,10 +186,7 @@ static bool is_fd_holder_running(const struct detach_record *r)
 
 static int reopen_fd_from_holder_process(const struct detach_record *r, int number, int flags, int *ret_fd)
 {
-        char path[64];
-
-        text_format(path, sizeof(path), "/proc/%d/fd/%d", r->pid, number);
-        *ret_fd = open(path, flags | O_CLOEXEC);
+        *ret_fd = open(PATH_FORMAT("/proc/%d/fd/%d", r->pid, number), flags | O_CLOEXEC);
         return *ret_fd == -1 ? -errno : 0;
 }
 

@@ -2,9 +2,12 @@
  * resources, the supervisor kills haven-core and the groups' processes, and removes the virtual IPs. */
 #include "daemon/supervisor/supervisor.h"
 
+#include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/supervisor/cgroup.h"
@@ -243,12 +246,11 @@ static bool is_core_or_guard(int pid)
  * killed here, because such a container often has no cgroup through which they could be killed. */
 static unsigned kill_children(const struct supervisor *s)
 {
-        char path[64];
         unsigned alive = 0;
         int pid;
 
-        snprintf(path, sizeof(path), "/proc/self/task/%d/children", (int)getpid());
-        FILE *children = fopen(path, "re");
+        auto_fclose FILE *children =
+                file_open_stream(PATH_FORMAT("/proc/self/task/%d/children", (int)getpid()));
         if (!children)
                 return 0;
         while (fscanf(children, "%d", &pid) == 1) {
@@ -258,7 +260,6 @@ static unsigned kill_children(const struct supervisor *s)
                 kill(pid, SIGKILL);
                 alive++;
         }
-        fclose(children);
         return alive;
 }
 

@@ -6,7 +6,9 @@
  * ignores names that it does not know. */
 #include "daemon/supervisor/supervisor.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -76,12 +78,8 @@ static void serialize_state(struct supervisor *s, char *text, size_t size)
  * again even if the files have been replaced. */
 static void open_fallback_executables(struct supervisor *s)
 {
-        char path[64];
-
-        if (s->fallback_core_fd != -1)
-                close(s->fallback_core_fd);
-        snprintf(path, sizeof(path), "/proc/%d/exe", (int)s->core);
-        s->fallback_core_fd = open(path, O_RDONLY | O_CLOEXEC);
+        cleanup_close(&s->fallback_core_fd);
+        s->fallback_core_fd = open(PATH_FORMAT("/proc/%d/exe", (int)s->core), O_RDONLY | O_CLOEXEC);
         s->fallback_exe_fd = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
 }
 
@@ -107,8 +105,7 @@ void supervisor_reexec(struct supervisor *s)
                   strerror(errno));
         set_fds_inheritable(s, false);
         unsetenv(ENV_REEXEC_STATE);
-        close(s->fallback_exe_fd);
-        s->fallback_exe_fd = -1;
+        cleanup_close(&s->fallback_exe_fd);
 }
 
 int supervisor_reexec_dry_run(struct supervisor *s)
@@ -223,9 +220,7 @@ void supervisor_resume_after_reexec(struct supervisor *s)
          * previous supervisor had already changed it. Put back the true original, which that supervisor has
          * passed on. */
         text_copy(s->oom_adjust, sizeof(s->oom_adjust), oom);
-        if (s->fallback_exe_fd != -1)
-                close(s->fallback_exe_fd);
-        s->fallback_exe_fd = -1;
+        cleanup_close(&s->fallback_exe_fd);
         watchdog_resume(s, instant_now());
         if (failed)
                 return;

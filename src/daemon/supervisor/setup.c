@@ -2,6 +2,7 @@
  * memory, the descriptors and the cgroup. */
 #include "daemon/supervisor/supervisor.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/system/liveness.h"
 #include "base/system/protection.h"
@@ -78,14 +79,13 @@ static int open_locked(const char *path)
         struct stat ours, named;
 
         for (;;) {
-                int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+                auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
                 if (fd == -1)
                         return -errno;
                 if (flock(fd, LOCK_EX | LOCK_NB) == -1) {
                         int error = -errno;
                         char text[LOCK_FILE_SIZE];
                         read_lock_file(fd, text);
-                        close(fd);
                         if (error == -EWOULDBLOCK)
                                 log_error(
                                         "%s: another havend (pid %d) is already using this run directory; stop that havend, "
@@ -95,8 +95,7 @@ static int open_locked(const char *path)
                 }
                 if (fstat(fd, &ours) == 0 && stat(path, &named) == 0 && ours.st_ino == named.st_ino &&
                     ours.st_dev == named.st_dev)
-                        return fd;
-                close(fd);
+                        return take_fd(&fd);
         }
 }
 
@@ -145,20 +144,17 @@ void lock_file_release(struct supervisor *s)
                 return;
         if (path_join(s->options.run_dir, PATH_LOCK_FILE, path) == 0)
                 unlink(path);
-        close(s->lock);
-        s->lock = -1;
+        cleanup_close(&s->lock);
 }
 
 static int oom_protect(struct supervisor *s)
 {
-        int fd = open(OOM_PATH, O_RDWR | O_CLOEXEC);
+        auto_close int fd = open(OOM_PATH, O_RDWR | O_CLOEXEC);
         if (fd == -1)
                 return -errno;
         ssize_t n = read(fd, s->oom_adjust, sizeof(s->oom_adjust) - 1);
         s->oom_adjust[n > 0 ? n : 0] = '\0';
-        int error = write(fd, "-1000", 5) == -1 ? -errno : 0;
-        close(fd);
-        return error;
+        return write(fd, "-1000", 5) == -1 ? -errno : 0;
 }
 
 void supervisor_acquire_protections(struct supervisor *s)

@@ -12,6 +12,7 @@
  * and for `haven detach`. */
 #include "daemon/supervisor/supervisor.h"
 
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -78,9 +79,7 @@ static void handle_device_error(struct supervisor *s, const char *what, int erro
                                 : "");
         atomic_store(&shared->watchdog_state, -error);
         s->watchdog_due = instant_add(now, OPEN_RETRY_INTERVAL);
-        if (s->watchdog != -1)
-                close(s->watchdog);
-        s->watchdog = -1;
+        cleanup_close(&s->watchdog);
 }
 
 /* Reads a boolean from sysfs, which is 0 or 1 for an attribute, and N or Y for a module parameter. Returns -1
@@ -88,12 +87,11 @@ static void handle_device_error(struct supervisor *s, const char *what, int erro
 static int read_sysfs_flag(const char *path)
 {
         char flag = '0';
-        int file = open(path, O_RDONLY | O_CLOEXEC);
+        auto_close int file = open(path, O_RDONLY | O_CLOEXEC);
 
         if (file == -1)
                 return -1;
         bool known = read(file, &flag, 1) == 1;
-        close(file);
         return known && (flag == '1' || flag == 'Y');
 }
 
@@ -259,7 +257,7 @@ static bool is_in_host_pid_namespace(void)
 /* Resets the machine immediately. File systems are not synced, because no more writes may reach the disks. */
 static void reset_machine(struct supervisor *s)
 {
-        int fd = is_in_host_pid_namespace() ? open(SYSRQ_PATH, O_WRONLY | O_CLOEXEC) : -1;
+        auto_close int fd = is_in_host_pid_namespace() ? open(SYSRQ_PATH, O_WRONLY | O_CLOEXEC) : -1;
 
         log_error("resetting this machine now");
         if (fd != -1 && write(fd, "b", 1) == 1)
@@ -269,8 +267,6 @@ static void reset_machine(struct supervisor *s)
                           ? ", and no watchdog is armed; a group that fails to stop here remains blocked and "
                             "cannot start on another node"
                           : "; the watchdog will reset it when the watchdog timeout expires");
-        if (fd != -1)
-                close(fd);
         s->reset_at = INSTANT_NEVER;
 }
 
@@ -329,8 +325,7 @@ void watchdog_shutdown(struct supervisor *s)
                 log_warning("watchdog: cannot be disarmed; it resets this machine in %u s unless havend is "
                             "started again",
                             s->shared->watchdog_armed_s);
-        close(s->watchdog);
-        s->watchdog = -1;
+        cleanup_close(&s->watchdog);
 }
 
 void watchdog_suspend(struct supervisor *s)

@@ -12,17 +12,17 @@
  *
  * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
 #include "base/child/sandbox.h"
-#include "monitor/alert/helper_internal.h"
-
 #include "base/cleanup.h"
 #include "base/compat/curl_compat.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/net/socket.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/secret.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
+#include "monitor/alert/helper_internal.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -127,8 +127,7 @@ static bool read_message(struct alert_message *m)
                 m->json = json_incref(json_object_get(outer, "probe"));
                 json_decref(outer);
         }
-        m->deadline = instant_add(instant_now(),
-                                  span_ms(json_integer_value(json_object_get(m->json, "timeout_ms"))));
+        m->deadline = instant_add(instant_now(), span_ms(json_get_integer(m->json, "timeout_ms")));
         return true;
 }
 
@@ -144,8 +143,7 @@ static void init_curl_handle(struct alert_message *m)
         curl_easy_setopt(m->curl, CURLOPT_ERRORBUFFER, m->error);
         curl_easy_setopt(m->curl, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(m->curl, CURLOPT_CONNECT_ONLY, m->probe ? 1L : 0L);
-        curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS,
-                         (long)json_integer_value(json_object_get(m->json, "timeout_ms")));
+        curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS, (long)json_get_integer(m->json, "timeout_ms"));
         if (m->ca)
                 compat_curl_trust_certificates(m->curl, &ca);
 }
@@ -319,8 +317,7 @@ static int system_log_probe(void)
 static int log_notification(const struct alert_message *m, const json_t *one)
 {
         const char *alert = json_get_string(one, "alert");
-        bool good = strcmp(alert, "up") == 0 || strcmp(alert, "moved") == 0 ||
-                    strcmp(alert, "acknowledged") == 0 || strcmp(alert, "resolved") == 0;
+        bool good = TEXT_IS_ONE_OF(alert, "up", "moved", "acknowledged", "resolved");
         const char *fields[] = {"HAVEN_CLUSTER",
                                 alert_get_string(m, "cluster"),
                                 "HAVEN_ALERT",
@@ -381,11 +378,7 @@ static int probe_program(const char *path)
 
         if (why)
                 return alert_print_failure(path, why);
-        FILE *file = fopen(path, "re");
-        bool script = file && fgets(head, sizeof(head), file) && strncmp(head, "#!", 2) == 0;
-        if (file)
-                fclose(file);
-        if (!script)
+        if (file_read_line(path, head, sizeof(head)) < 0 || !text_starts_with(head, "#!"))
                 return EXIT_SUCCESS;
         char *interpreter = head + 2 + strspn(head + 2, " \t");
         interpreter[strcspn(interpreter, " \t\n")] = '\0';

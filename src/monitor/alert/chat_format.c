@@ -1,6 +1,8 @@
 /* Builds the webhook messages for chat services. haven-core passes them to haven-alert, which posts them. */
 #include "monitor/alert/chat_format.h"
 
+#include "base/memory_file.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -107,16 +109,12 @@ json_t *chat_build_payload(enum webhook_style style, const char *cluster, const 
 {
         char *subject = notification_format_subject(cluster, n, count), *head = NULL, *body = NULL;
         size_t size;
-        FILE *to = open_memstream(&head, &size);
+        FILE *to = memory_stream_open(&head, &size);
 
         assert(style != WEBHOOK_HAVEN && count > 0);
-        if (to == NULL)
-                abort();
         write_escaped(to, style, subject);
         fclose(to);
-        to = open_memstream(&body, &size);
-        if (to == NULL)
-                abort();
+        to = memory_stream_open(&body, &size);
         for (size_t i = 0; i < count; i++)
                 write_notification(to, style, &n[i], count == 1);
         fclose(to);

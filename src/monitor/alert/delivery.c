@@ -3,8 +3,10 @@
 #include "monitor/alert/delivery.h"
 
 #include "base/child/environment.h"
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/io.h"
+#include "base/memory_file.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "monitor/alert/chat_format.h"
@@ -93,23 +95,6 @@ static void add_argument(struct child_invocation *c, const char *text)
                 c->argv[c->argc++] = (char *)text;
 }
 
-/* Returns the descriptor of an in-memory file that contains `text`, or a negative errno. A pipe is not used
- * because the text might exceed its capacity. */
-static int create_input_memfd(const char *text, size_t n)
-{
-        int fd = memfd_create("alert", MFD_CLOEXEC);
-        int r;
-
-        if (fd == -1)
-                return -errno;
-        if (io_write_all(fd, text, n) < 0 || lseek(fd, 0, SEEK_SET) == -1) {
-                r = -errno;
-                close(fd);
-                return r;
-        }
-        return fd;
-}
-
 static int prepare_exec_alert(const struct delivery_setup *s, struct child_invocation *c)
 {
         const struct notification *n = s->notifications;
@@ -134,7 +119,7 @@ static int prepare_exec_alert(const struct delivery_setup *s, struct child_invoc
         for (size_t i = 0; i < c->variable_count; i++)
                 fprintf(to, "%s\n", c->environment[i]);
         fclose(to);
-        c->input = create_input_memfd(text, size);
+        c->input = memory_file_create("alert", text, size);
         free(text);
         return c->input < 0 ? c->input : 0;
 }
@@ -205,7 +190,7 @@ static int prepare_mon_alert(const struct delivery_setup *s, struct child_invoca
         add_env_variable(c, "MON_CFBASEDIR", "/etc/mon");
         size_t used =
                 text_format(text, sizeof(text), "%s\n%s\n", parts.host[0] ? parts.host : n->subject, n->text);
-        c->input = create_input_memfd(text, used);
+        c->input = memory_file_create("alert", text, used);
         return c->input < 0 ? c->input : 0;
 }
 
@@ -305,7 +290,7 @@ static int prepare_helper_invocation(const struct delivery_setup *s, struct chil
         if (text == NULL)
                 return -ENOMEM;
         add_argument(c, s->program);
-        c->input = create_input_memfd(text, strlen(text));
+        c->input = memory_file_create("alert", text, strlen(text));
         free(text);
         if (c->input < 0)
                 return c->input;
@@ -336,8 +321,7 @@ static int prepare_invocation(const struct delivery_setup *s, struct child_invoc
 
 static void delivery_free(struct delivery *d)
 {
-        if (d->output != -1)
-                close(d->output);
+        cleanup_close(&d->output);
         free(d->program);
         loop_timer_free(d->timer);
         free(d);
@@ -466,8 +450,7 @@ int delivery_start(const struct delivery_setup *s, struct delivery **ret_deliver
                 r = prepare_invocation(s, c, &hosts, &d->output);
         if (r == 0)
                 r = spawn_child(s, c, d);
-        if (c->input >= 0)
-                close(c->input);
+        cleanup_close(&c->input);
         if (c->output > 0)
                 close(c->output);
         free(c);

@@ -2,6 +2,8 @@
  * recipients were accepted and whether a rejection is permanent. */
 #include "base/compat/curl_compat.h"
 #include "base/instant.h"
+#include "base/memory_file.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "monitor/alert/helper_internal.h"
@@ -177,12 +179,10 @@ static void write_body(FILE *to, const char *body)
 static char *mail_format_message(const struct mail *m, size_t *ret_size)
 {
         char *mail = NULL, text[512];
-        FILE *to = open_memstream(&mail, ret_size);
+        FILE *to = memory_stream_open(&mail, ret_size);
         time_t now = time(NULL);
         struct tm tm;
 
-        if (!to)
-                abort();
         strftime(text, sizeof(text), "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&now, &tm));
         write_header(to, "Date", text);
         fputs("From: ", to);
@@ -320,7 +320,7 @@ static void get_local_fqdn(const struct alert_message *m, char name[static 256])
         name[255] = '\0';
         setenv("RES_OPTIONS", "timeout:2 attempts:1", 1);
         if (!strchr(name, '.') && getaddrinfo(name, NULL, &hints, &found) == 0 && found->ai_canonname &&
-            strchr(found->ai_canonname, '.') && strncmp(found->ai_canonname, "localhost", 9) != 0)
+            strchr(found->ai_canonname, '.') && !text_starts_with(found->ai_canonname, "localhost"))
                 text_copy(name, 256, found->ai_canonname);
         if (found)
                 freeaddrinfo(found);
@@ -332,7 +332,7 @@ static void get_local_fqdn(const struct alert_message *m, char name[static 256])
 static void configure_tls(const struct alert_message *m, const char *url)
 {
         const char *tls = alert_get_string(m, "tls");
-        bool require_tls = strcmp(tls, "require") == 0 || strncmp(url, "smtps:", 6) == 0;
+        bool require_tls = strcmp(tls, "require") == 0 || text_starts_with(url, "smtps:");
 
         curl_easy_setopt(m->curl, CURLOPT_USE_SSL,
                          strcmp(tls, "off") == 0 ? (long)CURLUSESSL_NONE

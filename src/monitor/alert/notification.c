@@ -2,6 +2,7 @@
 #include "monitor/alert/notification.h"
 
 #include "base/bytes.h"
+#include "base/memory_file.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -78,20 +79,11 @@ void notification_split_subject(const struct notification *n, struct notificatio
         text_copy(ret_parts->host, sizeof(ret_parts->host), at + 1);
 }
 
-static FILE *open_string_stream(char **ret_text, size_t *ret_size)
-{
-        FILE *to = open_memstream(ret_text, ret_size);
-
-        if (to == NULL)
-                abort();
-        return to;
-}
-
 char *notification_format_subject(const char *cluster, const struct notification *n, size_t count)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = open_string_stream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
         fprintf(to, "[%s] ", cluster);
         if (count == 1) {
@@ -119,7 +111,7 @@ char *notification_format_body(const char *cluster, const struct notification *n
 {
         char *text = NULL, when[NOTIFICATION_TIME_SIZE];
         size_t size;
-        FILE *to = open_string_stream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
         for (size_t i = 0; i < count; i++)
                 fprintf(to, "%s  %s  %s\n    %s\n    reported by %s\n\n",

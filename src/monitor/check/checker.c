@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/handle.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/redact.h"
 #include "base/system/boot_id.h"
@@ -56,11 +57,8 @@ static const span saved_state_lifetime = {15 * 1000 * 1000};
  * Computes the 64-bit FNV-1a hash of the check's definition without its timing settings. */
 static uint64_t checker_hash_check_definition(const struct checker_entry *entry)
 {
-        uint64_t hash = 14695981039346656037U;
-
-        for (size_t i = entry->timing_size; i < entry->check_size; i++)
-                hash = (hash ^ entry->check[i]) * 1099511628211U;
-        return hash;
+        return hash_bytes(HASH_INITIAL, entry->check + entry->timing_size,
+                          entry->check_size - entry->timing_size);
 }
 
 /* Reads the kernel's boot ID, which is stored with the saved states. The saved times (`instant`) count from

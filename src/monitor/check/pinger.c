@@ -16,6 +16,7 @@
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include <utlist.h>
 
 /* Number of echo requests that one query sends to each target. There are several so that one lost packet does
  * not cost the node the ping arbiter's vote. */
@@ -105,11 +106,8 @@ static void close_idle_sockets(struct pinger *p)
 static void remove_query(struct ping_query *ask)
 {
         struct pinger *p = ask->pinger;
-        struct ping_query **at = &p->queries;
 
-        while (*at != ask)
-                at = &(*at)->next;
-        *at = ask->next;
+        LL_DELETE(p->queries, ask);
         p->query_count--;
         ask->pinger = NULL;
         uv_close((uv_handle_t *)&ask->timer, loop_free_handle_data);

@@ -7,6 +7,7 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "net/heartbeat/key.h"
@@ -44,8 +45,8 @@ static bool is_named_by_hostname(const json_t *boot)
 
         for (size_t i = 0; i < json_array_size(words); i++) {
                 const char *word = json_string_value(json_array_get(words, i));
-                by_hostname &= word && word[0] != '$' && strncmp(word, "-n", 2) != 0 &&
-                               strncmp(word, "--node", 6) != 0;
+                by_hostname &= word && word[0] != '$' && !text_starts_with(word, "-n") &&
+                               !text_starts_with(word, "--node");
         }
         json_decref(words);
         return by_hostname;

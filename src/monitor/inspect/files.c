@@ -2,6 +2,8 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -117,7 +119,7 @@ static void program_scan_configuration(struct program *p, char *text)
 
         for (char *line = strtok_r(text, "\n", &lines); line; line = strtok_r(NULL, "\n", &lines)) {
                 line += strspn(line, " \t");
-                if (line[0] == ';' || strncmp(line, "//", 2) == 0 || !strpbrk(line, "/:"))
+                if (line[0] == ';' || text_starts_with(line, "//") || !strpbrk(line, "/:"))
                         continue;
                 for (char *word = strtok_r(line, SEPARATORS, &words); word && word[0] != '#';
                      word = strtok_r(NULL, SEPARATORS, &words))
@@ -153,7 +155,7 @@ static void add_path(struct file_set *set, const char *path, int depth)
         struct dirent **entries;
         struct stat st;
 
-        if (set->is_partial || strncmp(path, "/etc/", 5) != 0 || !inspect_stat(set->in, path, &st))
+        if (set->is_partial || !text_starts_with(path, "/etc/") || !inspect_stat(set->in, path, &st))
                 return;
         if (S_ISREG(st.st_mode))
                 add_file(set, path);
@@ -208,7 +210,7 @@ static void collect_files(struct file_set *set, const struct program *p)
         add_path(set, json_get_string(p->unit, "FragmentPath"), 0);
         for (size_t i = 0; i < json_array_size(drop_ins); i++)
                 if ((path = json_string_value(json_array_get(drop_ins, i))) &&
-                    (strncmp(path, "/etc/", 5) == 0 || strncmp(path, "/run/", 5) == 0))
+                    (text_starts_with(path, "/etc/") || text_starts_with(path, "/run/")))
                         add_file(set, path);
         set->scans = true;
         add_paths(set, json_object_get(p->unit, "EnvironmentFiles"));
@@ -221,7 +223,7 @@ static void collect_files(struct file_set *set, const struct program *p)
         set->scans = false;
         json_object_foreach(p->paths, path, unused)
         {
-                if (strncmp(path, "/etc/", 5) == 0 && strchr(path + 5, '/') &&
+                if (text_starts_with(path, "/etc/") && strchr(path + 5, '/') &&
                     inspect_is_compared_name(basename(path)))
                         add_file(set, path);
         }
@@ -230,11 +232,8 @@ static void collect_files(struct file_set *set, const struct program *p)
 /* The database's own helper compares its configuration. PostgreSQL has a directory for each database in "base". */
 static void add_data_directory(struct program *p, const char *data)
 {
-        char path[PATH_MAX];
-
         program_add_path(p, data);
-        text_format(path, sizeof(path), "%s/base", data);
-        program_add_path(p, path);
+        program_add_path(p, PATH_FORMAT("%s/base", data));
 }
 
 static void report_file(struct inspection *in, const struct program *p, const char *path, const char *how)

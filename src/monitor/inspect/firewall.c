@@ -3,6 +3,7 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/child/run.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <fnmatch.h>
@@ -83,9 +84,9 @@ static json_t *parse_rules(const struct inspection *in, char *listing)
                 bool counts = normalize(in, line, text);
                 if (depth < 2)
                         chain = NULL;
-                if (strncmp(line, "table ", 6) == 0) {
+                if (text_starts_with(line, "table ")) {
                         text_copy(table, sizeof(table), counts ? text + 6 : "");
-                } else if (strncmp(line, "\tchain ", 7) == 0 && counts && table[0]) {
+                } else if (text_starts_with(line, "\tchain ") && counts && table[0]) {
                         text_format(name, sizeof(name), "%s %s", table, text + 6);
                         json_object_set_new(chains, text_sanitize(name), json_object());
                         chain = json_object_get(chains, name);

@@ -2,6 +2,7 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <linux/rtnetlink.h>
@@ -62,10 +63,9 @@ bool inspect_read_neighbor(const struct nlmsghdr *m, char ip[static IP_TEXT_SIZE
 
 json_int_t inspect_read_sysctl(const char *name)
 {
-        char path[128], text[64] = "", *end;
+        char text[64] = "", *end;
 
-        text_format(path, sizeof(path), "/proc/sys/net/%s", name);
-        if (file_read(path, text, sizeof(text) - 1) <= 0)
+        if (file_read(PATH_FORMAT("/proc/sys/net/%s", name), text, sizeof(text) - 1) <= 0)
                 return -1;
         json_int_t first = strtoll(text, &end, 10);
         return *end == '\t' ? strtoll(end, NULL, 10) - first + 1 : first;

@@ -1,6 +1,7 @@
 /* Compares the interfaces, the static routes and the forwarding of packets with those of the other nodes. */
 #include "monitor/inspect/inspect.h"
 
+#include "base/path.h"
 #include "base/text.h"
 
 #include <linux/fib_rules.h>
@@ -42,10 +43,7 @@ static const char *const limits[] = {"net.core.somaxconn", "net.ipv4.ip_default_
 
 static json_int_t read_interface_setting(const char *device, const char *name)
 {
-        char path[96];
-
-        text_format(path, sizeof(path), "ipv4/conf/%s/%s", device, name);
-        return inspect_read_sysctl(path);
+        return inspect_read_sysctl(PATH_FORMAT("ipv4/conf/%s/%s", device, name));
 }
 
 static int on_link(const struct nlmsghdr *m, void *user)

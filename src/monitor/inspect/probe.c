@@ -5,6 +5,7 @@
  * firewall can be intended, so a port is reported only if one node admits it and another does not. */
 #include "monitor/inspect/inspect.h"
 
+#include "base/cleanup.h"
 #include "base/instant.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
@@ -44,14 +45,12 @@ static int open_raw_socket(const struct ip *to, int protocol)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(to, 0, &address);
-        int fd = socket(to->family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
+        auto_close int fd = socket(to->family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
 
         if (fd != -1 && (vrf_bind(fd, vrf_for_destination(to, NULL)) == -1 ||
-                         connect(fd, (struct sockaddr *)&address, size) == -1)) {
-                close(fd);
+                         connect(fd, (struct sockaddr *)&address, size) == -1))
                 return -1;
-        }
-        return fd;
+        return take_fd(&fd);
 }
 
 /* Receives the first `size` bytes after the IP header. Returns false when the deadline has passed. */
@@ -85,7 +84,7 @@ static int reserve_port(int raw, struct ip *ret_source, uint16_t *ret_port)
                 return -1;
         (void)ip_from_sockaddr((struct sockaddr *)&address, ret_source);
         size = ip_to_sockaddr(ret_source, 0, &address);
-        int fd = socket(ret_source->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(ret_source->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         bool ok = fd != -1 && vrf_bind(fd, vrf_for_local_address(ret_source)) == 0 &&
                   bind(fd, (struct sockaddr *)&address, size) == 0 &&
                   getsockname(fd, (struct sockaddr *)&address, &size) == 0;
@@ -102,9 +101,7 @@ static int reserve_port(int raw, struct ip *ret_source, uint16_t *ret_port)
         ok = ok && setsockopt(raw, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) == 0 &&
              (ret_source->family == AF_INET ||
               setsockopt(raw, IPPROTO_IPV6, IPV6_CHECKSUM, &offset, sizeof(offset)) == 0);
-        if (!ok && fd != -1)
-                close(fd);
-        return ok ? fd : -1;
+        return ok ? take_fd(&fd) : -1;
 }
 
 static void send_syn(int raw, const struct ip *from, uint16_t from_port, const struct ip *to, uint16_t port)
@@ -132,10 +129,10 @@ static void send_syn(int raw, const struct ip *from, uint16_t from_port, const s
  * Returns false, with errno set, if they cannot be probed. */
 static bool probe_ports(const struct ip *to, json_t *ports, bool must_listen)
 {
-        int raw = open_raw_socket(to, IPPROTO_TCP);
+        auto_close int raw = open_raw_socket(to, IPPROTO_TCP);
         struct ip from = {0};
         uint16_t from_port = 0;
-        int holder = raw == -1 ? -1 : reserve_port(raw, &from, &from_port);
+        auto_close int holder = raw == -1 ? -1 : reserve_port(raw, &from, &from_port);
         size_t open = json_object_size(ports);
         const char *port;
         json_t *admitted;
@@ -156,10 +153,6 @@ static bool probe_ports(const struct ip *to, json_t *ports, bool must_listen)
                         open--;
                 }
         }
-        if (holder != -1)
-                close(holder);
-        if (raw != -1)
-                close(raw);
         return holder != -1;
 }
 
@@ -185,7 +178,7 @@ bool inspect_is_own_address(const struct ip *ip)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, 9, &address);
-        int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         struct ip source = {0};
 
         if (fd == -1)
@@ -193,7 +186,6 @@ bool inspect_is_own_address(const struct ip *ip)
         if (connect(fd, (struct sockaddr *)&address, size) == 0 &&
             getsockname(fd, (struct sockaddr *)&address, &size) == 0)
                 (void)ip_from_sockaddr((struct sockaddr *)&address, &source);
-        close(fd);
         return ip_equal(&source, ip);
 }
 
@@ -295,7 +287,7 @@ void inspect_open_ports(struct inspection *in)
 static bool answers_ping(const struct ip *to)
 {
         bool is_ipv4 = to->family == AF_INET, answered = false;
-        int fd = open_raw_socket(to, is_ipv4 ? IPPROTO_ICMP : IPPROTO_ICMPV6);
+        auto_close int fd = open_raw_socket(to, is_ipv4 ? IPPROTO_ICMP : IPPROTO_ICMPV6);
         /* An echo message has the same layout in both protocols. */
         struct icmp6_hdr echo = {.icmp6_type = is_ipv4 ? ICMP_ECHO : ICMP6_ECHO_REQUEST}, reply;
         instant deadline = instant_add(instant_now(), ANSWER_WAIT);
@@ -308,7 +300,6 @@ static bool answers_ping(const struct ip *to)
                 while (!answered && receive(fd, to->family, deadline, &reply, sizeof(reply)))
                         answered = reply.icmp6_type == (is_ipv4 ? ICMP_ECHOREPLY : ICMP6_ECHO_REPLY) &&
                                    reply.icmp6_id == echo.icmp6_id;
-        close(fd);
         return answered;
 }
 

@@ -5,6 +5,7 @@
 #include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/system/libsystemd.h"
 #include "base/text.h"
 
@@ -246,10 +247,10 @@ static bool is_settled(const struct inspection *in, const struct program *p, con
 {
         struct stat st;
 
-        if (path[0] != '/' || inspect_is_provided(in, path) || strncmp(path, "/dev/", 5) == 0 ||
+        if (path[0] != '/' || inspect_is_provided(in, path) || text_starts_with(path, "/dev/") ||
             (json_get_bool(p->settings, "after_mount") && lstat(path, &st) == 0 && S_ISLNK(st.st_mode)))
                 return false;
-        return strncmp(path, "/etc/", 5) == 0 || strncmp(path, "/usr/", 5) == 0 || !program_is_prepared(p);
+        return text_starts_with(path, "/etc/") || text_starts_with(path, "/usr/") || !program_is_prepared(p);
 }
 
 static void require_path(struct inspection *in, const struct program *p, const char *setting,

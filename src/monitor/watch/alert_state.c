@@ -2,7 +2,9 @@
  * for the disk. */
 #include "monitor/watch/alert_state.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -78,10 +80,9 @@ void alert_state_free(struct alert_state *state)
 
 uint64_t alert_state_key(enum alert_record_type kind, const char *name)
 {
-        uint64_t hash = (14695981039346656037ULL ^ (uint8_t)kind) * 1099511628211ULL;
+        uint64_t hash = hash_bytes(HASH_INITIAL, &(uint8_t){kind}, 1);
 
-        for (; *name != '\0'; name++)
-                hash = (hash ^ (uint8_t)*name) * 1099511628211ULL;
+        hash = hash_bytes(hash, name, strlen(name));
         /* Exclude UINT64_MAX, so that key + 1 never overflows when a caller iterates over the records. */
         return hash == UINT64_MAX ? 0 : hash;
 }
@@ -145,22 +146,12 @@ static struct alert_record *store_record(struct alert_state *state, const struct
 {
         size_t i = lower_bound(state, like->key);
         bool there = i < state->count && state->record[i]->key == like->key;
-        struct alert_record *r = malloc(sizeof(*r) + like->size);
 
+        if (!there && !ARRAY_RESERVE(state->record, state->capacity, state->count + 1))
+                return NULL;
+        struct alert_record *r = malloc(sizeof(*r) + like->size);
         if (r == NULL)
                 return NULL;
-        if (!there && state->count == state->capacity) {
-                size_t capacity = state->capacity ? state->capacity * 2 : 64;
-                struct alert_record **grown =
-                        realloc(state->record, capacity * sizeof(struct alert_record *));
-
-                if (grown == NULL) {
-                        free(r);
-                        return NULL;
-                }
-                state->record = grown;
-                state->capacity = capacity;
-        }
         *r = *like;
         r->from_peer = from;
         r->seq = ++state->seq;
@@ -449,15 +440,6 @@ bool alert_state_peer_has_record(const struct alert_state *state, uint64_t key, 
  * all preceding bytes. */
 #define FILE_HEADER_SIZE (4 + 1 + 8 + 4)
 
-static uint64_t compute_checksum(const uint8_t *bytes, size_t n)
-{
-        uint64_t hash = 14695981039346656037ULL;
-
-        for (size_t i = 0; i < n; i++)
-                hash = (hash ^ bytes[i]) * 1099511628211ULL;
-        return hash;
-}
-
 int alert_state_encode(const struct alert_state *state, uint8_t **ret_bytes, size_t *ret_n)
 {
         size_t size = FILE_HEADER_SIZE + 8;
@@ -475,7 +457,7 @@ int alert_state_encode(const struct alert_state *state, uint8_t **ret_bytes, siz
         writer_put_u32(&w, (uint32_t)state->count);
         for (size_t i = 0; i < state->count; i++)
                 encode_record(&w, state->record[i]);
-        writer_put_u64(&w, compute_checksum(bytes, (size_t)(w.at - bytes)));
+        writer_put_u64(&w, hash_bytes(HASH_INITIAL, bytes, (size_t)(w.at - bytes)));
         assert(!w.failed);
         *ret_bytes = bytes;
         *ret_n = (size_t)(w.at - bytes);
@@ -491,8 +473,8 @@ int alert_state_decode(struct alert_state *state, const uint8_t *bytes, size_t n
                 return -EBADMSG;
         reader_init(&end, bytes + n - 8, 8);
         reader_init(&r, bytes, n - 8);
-        if (reader_get_u64(&end) != compute_checksum(bytes, n - 8) || reader_get_u32(&r) != FILE_MAGIC ||
-            reader_get_u8(&r) != FILE_VERSION)
+        if (reader_get_u64(&end) != hash_bytes(HASH_INITIAL, bytes, n - 8) ||
+            reader_get_u32(&r) != FILE_MAGIC || reader_get_u8(&r) != FILE_VERSION)
                 return -EBADMSG;
         uint64_t clock = reader_get_u64(&r);
         (void)reader_get_u32(&r);

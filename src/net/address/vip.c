@@ -2,6 +2,7 @@
  * addresses. */
 #include "net/address/address.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
@@ -85,8 +86,7 @@ void vip_manager_free(struct vip_manager *manager)
         gate_worker_free(manager->gate_worker);
         lease_gate_free(manager->gate);
         netlink_close(&manager->requests);
-        if (manager->sender >= 0)
-                close(manager->sender);
+        cleanup_close(&manager->sender);
         interfaces_free(&manager->interfaces);
         address_table_free(&manager->vips);
         free(manager->gate_exclude);

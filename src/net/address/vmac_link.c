@@ -2,6 +2,8 @@
  * file. */
 #include "net/address/vmac_link.h"
 
+#include "base/cleanup.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -67,16 +69,14 @@ int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struc
 static int set_sysctl(const char *family, const char *device, const char *name, const char *value,
                       const char *fine)
 {
-        char path[96], now = '?';
+        char now = '?';
 
-        text_format(path, sizeof(path), "/proc/sys/net/%s/conf/%s/%s", family, device, name);
-        int fd = open(path, O_RDWR | O_CLOEXEC);
+        auto_close int fd =
+                open(PATH_FORMAT("/proc/sys/net/%s/conf/%s/%s", family, device, name), O_RDWR | O_CLOEXEC);
         if (fd == -1)
                 return -errno;
         bool keep = read(fd, &now, 1) == 1 && strchr(fine, now);
-        int r = keep || pwrite(fd, value, 1, 0) == 1 ? 0 : -errno;
-        close(fd);
-        return r;
+        return keep || pwrite(fd, value, 1, 0) == 1 ? 0 : -errno;
 }
 
 int vmac_link_configure(const char *name, const char *parent, bool ipv4)

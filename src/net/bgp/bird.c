@@ -4,6 +4,7 @@
  * line. A space after the code marks the last line, and a hyphen any other. Codes from 8000 up are errors. */
 #include "net/bgp/query.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -114,7 +115,7 @@ static bool read_exported_route(struct bgp_query *q, uint32_t med, struct bgp_ro
                 source = source ? source : value_after_label(&l, "source:");
                 value = value ? value : value_after_label(&l, "bgp_med:");
                 found |= source != NULL;
-                learned |= source && strncmp(source, "BGP", 3) == 0;
+                learned |= source && text_starts_with(source, "BGP");
                 has_med |= value && strtoul(value, NULL, 10) == med;
         }
         if (found && !learned) {

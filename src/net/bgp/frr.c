@@ -3,6 +3,7 @@
  * A command ends with a zero byte. A reply ends with three zero bytes and the command's status. */
 #include "net/bgp/query.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -74,7 +75,7 @@ static const json_t *find_local_best_path(const json_t *route)
         size_t i;
 
         json_array_foreach(json_object_get(route, "paths"), i,
-                           path) if (json_is_true(json_object_get(path, "sourced")) &&
+                           path) if (json_get_bool(path, "sourced") &&
                                      json_object_get(path, "bestpath")) return path;
         return NULL;
 }
@@ -95,7 +96,7 @@ static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
         for (const struct bgp_session *s = q->session; path && s < q->session + q->session_count; s++)
                 ret_export->sessions += s->established && s->family == bgp_family_index(ip) &&
                                         json_object_get(peers, s->name);
-        ret_export->wrong_med = json_integer_value(json_object_get(path, "metric")) != med;
+        ret_export->wrong_med = json_get_integer(path, "metric") != med;
         json_decref(reply);
         return true;
 }

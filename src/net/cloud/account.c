@@ -11,6 +11,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <utlist.h>
 
 /* haven-cloud is killed if its reply is this much later than its own time limit. */
 #define REPLY_TIMEOUT_MARGIN span_s(5)
@@ -292,20 +293,6 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
         send_message(c, &m, sizeof(m));
 }
 
-/* Moves the address to the end of the list, so that addresses with equally urgent requests take turns. */
-static void move_address_to_list_end(struct cloud_account *c, struct cloud_address *a)
-{
-        struct cloud_address **at = &c->first;
-
-        while (*at)
-                if (*at == a)
-                        *at = a->next;
-                else
-                        at = &(*at)->next;
-        *at = a;
-        a->next = NULL;
-}
-
 /* Sends the most important request that is due, or sets the timer to the next one. */
 static void send_next_request(struct cloud_account *c)
 {
@@ -323,7 +310,9 @@ static void send_next_request(struct cloud_account *c)
                 }
         }
         if (best) {
-                move_address_to_list_end(c, best);
+                /* Move the address to the end, so that addresses with equally urgent requests take turns. */
+                LL_DELETE(c->first, best);
+                LL_APPEND(c->first, best);
                 send_request(c, best, best_step);
         } else if (next.us != INSTANT_NEVER.us) {
                 set_timer(c, span_between(now, next));
@@ -385,7 +374,7 @@ int cloud_address_register(struct cloud_address *a, const struct cloud_setup *se
                 a->account = c;
                 a->ids = (struct cloud_id_cache){0};
                 a->companion_bit = 0;
-                move_address_to_list_end(c, a);
+                LL_APPEND(c->first, a);
                 c->count++;
         }
         text_copy(c->program, sizeof(c->program), setup->program);
@@ -400,11 +389,7 @@ int cloud_address_register(struct cloud_address *a, const struct cloud_setup *se
 
 static void free_account(struct cloud_account *c)
 {
-        struct cloud_account **at = c->list;
-
-        while (*at != c)
-                at = &(*at)->next;
-        *at = c->next;
+        LL_DELETE(*c->list, c);
         stop_helper(c);
         explicit_bzero(&c->session, sizeof(c->session));
         supervised_destroy(&c->helper);
@@ -417,10 +402,7 @@ void cloud_address_unregister(struct cloud_address *a)
 
         if (!c)
                 return;
-        struct cloud_address **at = &c->first;
-        while (*at != a)
-                at = &(*at)->next;
-        *at = a->next;
+        LL_DELETE(c->first, a);
         a->account = NULL;
         if (c->requester == a)
                 c->requester = NULL;

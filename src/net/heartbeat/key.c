@@ -1,6 +1,7 @@
 /* Reads, writes, generates and rotates the cluster key (key.h). */
 #include "net/heartbeat/key.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -58,7 +59,7 @@ static int check_file_permissions(const char *path, const struct stat *st, char 
 static int read_key_file(const char *path, char *text, size_t size, char reason[static KEY_ERROR_SIZE])
 {
         struct stat st;
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
         if (fd == -1) {
                 int error = errno;
@@ -75,7 +76,6 @@ static int read_key_file(const char *path, char *text, size_t size, char reason[
                 error = n == -1 ? -errno : error;
                 snprintf(reason, KEY_ERROR_SIZE, "key file %s: %s", path, strerror(-error));
         }
-        close(fd);
         if (error)
                 return error;
         if ((size_t)n == size - 1) {

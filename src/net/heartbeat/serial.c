@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/path.h"
 #include "base/system/proc.h"
+#include "base/text.h"
 #include "net/heartbeat/frame.h"
 #include "net/heartbeat/medium.h"
 
@@ -48,7 +49,7 @@ static speed_t baud_to_speed(int baud)
                       {19200, B19200},   {38400, B38400},   {57600, B57600},   {115200, B115200},
                       {230400, B230400}, {460800, B460800}, {921600, B921600}, {1000000, B1000000}};
 
-        for (size_t i = 0; i < sizeof(speeds) / sizeof(speeds[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(speeds); i++)
                 if (speeds[i].baud == baud)
                         return speeds[i].speed;
         return B0;
@@ -126,15 +127,13 @@ static int tty_open(const char *path, int baud, char owner[static TTY_OWNER_SIZE
         struct stat st;
 
         owner[0] = '\0';
-        int fd = open(path, O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+        auto_close int fd = open(path, O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
         int error = fd == -1 ? -errno : isatty(fd) ? lock_device(fd) : -ENOTTY;
         if (!error)
                 error = set_raw_mode(fd, baud_to_speed(baud));
         if ((!error || error == -EBUSY) && stat(path, &st) == 0)
                 find_process_using_device(st.st_rdev, owner);
-        if (error && fd != -1)
-                close(fd);
-        return error ? error : fd;
+        return error ? error : take_fd(&fd);
 }
 
 /* --- The link --- */

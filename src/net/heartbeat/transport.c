@@ -19,7 +19,7 @@ static_assert(WINDOW_LINKS_MAX == LINKS_MAX, "a window for every link");
 #define REJECTION_LOG_INTERVAL span_s(60)
 
 static const struct medium_ops *const medium_types[] = {&medium_udp, &medium_serial, &medium_disk_relay};
-#define MEDIUM_COUNT (sizeof(medium_types) / sizeof(medium_types[0]))
+#define MEDIUM_COUNT ARRAY_SIZE(medium_types)
 
 struct transport_peer {
         struct replay_window window;

@@ -205,7 +205,7 @@ static int prepare_socket(int fd, const struct udp_endpoint *p)
  * address and port. */
 static int open_socket(const struct udp_endpoint *p, bool shares)
 {
-        int fd = socket(p->local.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(p->local.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -errno;
@@ -216,11 +216,7 @@ static int open_socket(const struct udp_endpoint *p, bool shares)
                 error = -errno;
         if (!error)
                 error = prepare_socket(fd, p);
-        if (error) {
-                close(fd);
-                return error;
-        }
-        return fd;
+        return error ? error : take_fd(&fd);
 }
 
 /* Opens `n` non-blocking sockets that are all bound to the same address and port. Each has its own send

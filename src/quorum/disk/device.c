@@ -2,7 +2,9 @@
  * foreign data on it. */
 #include "quorum/disk/device.h"
 
+#include "base/cleanup.h"
 #include "base/io.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,9 +67,7 @@ int disk_device_open(struct disk_device *device, const char *path, bool write,
 
 void disk_device_close(struct disk_device *device)
 {
-        if (device->fd >= 0)
-                close(device->fd);
-        device->fd = -1;
+        cleanup_close(&device->fd);
 }
 
 /* --- Block I/O --- */
@@ -204,7 +204,7 @@ static bool has_known_signature(const struct disk_device *device, char what[stat
         for (size_t at = 0; at < SIGNATURE_SCAN_SIZE; at += DISK_BLOCK_SIZE)
                 if (disk_device_read(device, at, bytes + at, DISK_BLOCK_SIZE) != 0)
                         break; /* The device ends here, or cannot be read further. */
-        for (size_t i = 0; i < sizeof(signatures) / sizeof(signatures[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(signatures); i++)
                 if (memcmp(bytes + signatures[i].offset, signatures[i].bytes, signatures[i].n) == 0) {
                         snprintf(what, DISK_ERROR_SIZE, "%s", signatures[i].name);
                         return true;

@@ -3,6 +3,7 @@
 #include "quorum/disk/disk_arbiter.h"
 
 #include "base/child/supervised.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/text.h"
@@ -483,8 +484,7 @@ void disk_arbiter_free(struct disk *d)
                 uv_close((uv_handle_t *)d->timer, loop_free_handle);
         if (d->shared != MAP_FAILED)
                 munmap(d->shared, sizeof(*d->shared));
-        if (d->memory_fd != -1)
-                close(d->memory_fd);
+        cleanup_close(&d->memory_fd);
         sodium_memzero(&d->setup.keys, sizeof(d->setup.keys));
         free(d);
 }

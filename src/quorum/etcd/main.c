@@ -8,6 +8,7 @@
 #include "base/child/sandbox.h"
 #include "base/compat/curl_compat.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
@@ -90,7 +91,7 @@ static int64_t get_int64_member(const json_t *object, const char *name)
 {
         const char *text = json_string_value(json_object_get(object, name));
 
-        return text ? strtoll(text, NULL, 10) : json_integer_value(json_object_get(object, name));
+        return text ? strtoll(text, NULL, 10) : json_get_integer(object, name);
 }
 
 /* Writes the current endpoint, without its password, to reply.text. Returns the length. */
@@ -181,7 +182,7 @@ static int parse_response(struct etcd_client *client, const json_t *json)
         }
         if (!client->swapping)
                 return parse_range_response(client, json);
-        if (!json_is_true(json_object_get(json, "succeeded"))) {
+        if (!json_get_bool(json, "succeeded")) {
                 const json_t *response = json_array_get(json_object_get(json, "responses"), 0);
                 const json_t *range = json_object_get(response, "response_range");
                 return range ? parse_range_response(client, range)

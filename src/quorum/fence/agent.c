@@ -4,6 +4,7 @@
 
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/cleanup.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
@@ -393,18 +394,15 @@ static void on_timeout(uv_timer_t *timer)
  * agent reads, and a regular file would depend on a disk. */
 static int create_input_memfd(const struct fence_agent *a, enum fence_agent_action action)
 {
-        int fd = memfd_create("fence-input", MFD_CLOEXEC);
+        auto_close int fd = memfd_create("fence-input", MFD_CLOEXEC);
 
         if (fd == -1)
                 return -errno;
         if (dprintf(fd, "action=%s\n%s", fence_agent_action_name(action),
                     action == AGENT_METADATA || a->plugin[0] ? "" : a->input) < 0 ||
-            lseek(fd, 0, SEEK_SET) == -1) {
-                int error = errno;
-                close(fd);
-                return -error;
-        }
-        return fd;
+            lseek(fd, 0, SEEK_SET) == -1)
+                return -errno;
+        return take_fd(&fd);
 }
 
 /* A shell script that verifies that each disk has a SCSI reservation. $0 is the query tool, and $1 is the
@@ -477,21 +475,17 @@ int fence_agent_start(uv_loop_t *loop, const struct fence_agent *a, enum fence_a
                       fence_agent_done_fn *on_end, void *user, struct fence_agent_call **ret_call)
 {
         struct fence_agent_call *call = calloc(1, sizeof(*call));
-        int input = create_input_memfd(a, action), error;
+        auto_close int input = create_input_memfd(a, action);
 
         if (!call || input < 0) {
                 free(call);
-                if (input >= 0)
-                        close(input);
                 return input < 0 ? input : -ENOMEM;
         }
         *call = (struct fence_agent_call){.agent = a, .action = action, .on_end = on_end, .user = user};
         call->output = memfd_create("fence-output", MFD_CLOEXEC);
-        error = call->output == -1 ? -errno : spawn_agent(call, loop, input);
-        close(input);
+        int error = call->output == -1 ? -errno : spawn_agent(call, loop, input);
         if (error) {
-                if (call->output != -1)
-                        close(call->output);
+                cleanup_close(&call->output);
                 free(call);
                 return error;
         }

@@ -1,6 +1,7 @@
 /* A minimal XML scanner that finds the actions in a fence agent's metadata. */
 #include "quorum/fence/metadata.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -41,9 +42,9 @@ static bool is_attribute_true(const char *at, const char *name)
 static const char *next_tag(const char *at)
 {
         while (at && (at = strchr(at, '<'))) {
-                if (strncmp(at, "<!--", 4) == 0)
+                if (text_starts_with(at, "<!--"))
                         at = strstr(at, "-->");
-                else if (strncmp(at, "<![CDATA[", 9) == 0)
+                else if (text_starts_with(at, "<![CDATA["))
                         at = strstr(at, "]]>");
                 else
                         return at;
@@ -57,9 +58,9 @@ enum fence_type fence_type_from_metadata(const char *xml)
         char name[32];
 
         for (const char *at = next_tag(xml); at; at = next_tag(at + 1)) {
-                if (strncmp(at, "</resource-agent", 16) == 0)
+                if (text_starts_with(at, "</resource-agent"))
                         return reboot && on && !unfences ? FENCE_TYPE_POWER : FENCE_TYPE_OTHER;
-                if (strncmp(at, "<action", 7) != 0 || !isspace((unsigned char)at[7]))
+                if (!text_starts_with(at, "<action") || !isspace((unsigned char)at[7]))
                         continue;
                 get_attribute(at + 7, "name", name);
                 reboot = reboot || strcmp(name, "reboot") == 0;

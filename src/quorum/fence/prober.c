@@ -1,6 +1,7 @@
 /* Schedules the readiness checks of the fence devices, and turns their results into problems. */
 #include "quorum/fence/prober.h"
 
+#include "base/parse.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
 #include "base/text.h"
@@ -222,7 +223,7 @@ static bool device_is_busy(const struct fence_prober *p, const char *device)
 static bool has_password(const struct config_fence *f)
 {
         for (char **o = f->option; o && *o; o++)
-                if (strncmp(*o, "passw", strlen("passw")) == 0)
+                if (text_starts_with(*o, "passw"))
                         return true;
         return f->password_file[0] != '\0';
 }

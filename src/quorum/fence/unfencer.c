@@ -2,6 +2,7 @@
  * problems. */
 #include "quorum/fence/unfencer.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/problem/types.h"
 #include "base/text.h"
@@ -89,14 +90,14 @@ static void read_unfenced_marker(struct device_access *a)
 static void write_unfenced_marker(struct device_access *a)
 {
         char path[PATH_MAX];
-        int fd = open(unfenced_marker_path(a, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        auto_close int fd =
+                open(unfenced_marker_path(a, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
         a->unfenced = true;
         if (fd == -1)
                 return;
         if (write(fd, &a->unfencer->boot, sizeof(a->unfencer->boot)) == -1)
                 unlink(path);
-        close(fd);
 }
 
 /* --- Calling the agent --- */

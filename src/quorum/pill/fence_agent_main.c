@@ -85,7 +85,7 @@ static void set_parameter(struct pill_agent_params *params, const char *key, con
                 {"lock", params->lock, sizeof(params->lock)},
         };
 
-        for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
                 if (strcmp(key, texts[i].key) == 0)
                         text_copy(texts[i].to, texts[i].size, value);
         if (strcmp(key, "self") == 0)

@@ -7,6 +7,7 @@
  * is not set. */
 #include "base/cleanup.h"
 #include "base/net/socket.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 
@@ -282,7 +283,7 @@ static void apply_option(struct crm_tool_invocation *c, char means, const char *
 static void parse_options(struct crm_tool_invocation *c, int argc, char **argv)
 {
         for (int i = 1; i < argc; i++) {
-                size_t n = strncmp(argv[i], "--", 2) == 0 ? strcspn(argv[i], "=") : strlen(argv[i]);
+                size_t n = text_starts_with(argv[i], "--") ? strcspn(argv[i], "=") : strlen(argv[i]);
                 const struct option_spec *o = find_option(c->tool, argv[i], n);
                 const char *value = "";
                 if (!o)

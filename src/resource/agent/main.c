@@ -12,6 +12,7 @@
  * With the command `replica`, `primary` or `demoted`, haven-agent instead asks the agent's server, which has that role, about its replication (replication.h). */
 #include "base/child/run.h"
 #include "base/child/sandbox.h"
+#include "base/json.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "config/resource/ocf.h"
@@ -94,7 +95,7 @@ static const json_t *find_action(const json_t *meta, const char *name)
         {
                 const char *own = json_string_value(json_object_get(action, "name"));
                 if (own && strcmp(own, name) == 0 && (!found || !is_for_promoted_role(action)) &&
-                    (!found || json_integer_value(json_object_get(action, "depth")) == 0))
+                    (!found || json_get_integer(action, "depth") == 0))
                         found = action;
         }
         return found;
@@ -102,7 +103,7 @@ static const json_t *find_action(const json_t *meta, const char *name)
 
 static long long get_action_time_ms(const json_t *meta, const char *action, const char *member)
 {
-        return json_integer_value(json_object_get(find_action(meta, action), member));
+        return json_get_integer(find_action(meta, action), member);
 }
 
 static long long get_promoted_interval_ms(const json_t *meta)
@@ -114,8 +115,8 @@ static long long get_promoted_interval_ms(const json_t *meta)
         {
                 const char *name = json_string_value(json_object_get(action, "name"));
                 if (name && strcmp(name, "monitor") == 0 && is_for_promoted_role(action) &&
-                    json_integer_value(json_object_get(action, "depth")) == 0)
-                        return json_integer_value(json_object_get(action, "interval"));
+                    json_get_integer(action, "depth") == 0)
+                        return json_get_integer(action, "interval");
         }
         return 0;
 }
@@ -134,8 +135,7 @@ static void print_timeouts(const json_t *meta)
         json_array_foreach(json_object_get(meta, "parameters"), i, parameter)
         {
                 const char *name = json_string_value(json_object_get(parameter, "name"));
-                if (!name || !json_is_true(json_object_get(parameter, "reloadable")) ||
-                    !config_ocf_is_parameter_name(name))
+                if (!name || !json_get_bool(parameter, "reloadable") || !config_ocf_is_parameter_name(name))
                         continue;
                 length += strlen(name) + 1;
                 if (length <= RELOADABLE_PARAMS_TEXT_MAX)

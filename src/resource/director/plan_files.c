@@ -3,6 +3,8 @@
 #include "resource/director/plan.h"
 
 #include "base/array.h"
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -26,7 +28,7 @@
  * negative errno. */
 static int open_regular_file(const char *path, struct stat *ret_stat, struct ldirectord_error *ret_error)
 {
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         int error = fd == -1 || fstat(fd, ret_stat) == -1 ? -errno : 0;
         char *text = ret_error->text;
 
@@ -37,9 +39,7 @@ static int open_regular_file(const char *path, struct stat *ret_stat, struct ldi
         else if (ret_stat->st_size > PLAN_FILE_SIZE_MAX)
                 snprintf(text, sizeof(ret_error->text), "it is larger than %d MiB", PLAN_FILE_SIZE_MAX >> 20);
         else
-                return fd;
-        if (fd != -1)
-                close(fd);
+                return take_fd(&fd);
         return error ? error : -EINVAL;
 }
 
@@ -81,11 +81,10 @@ int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
         *ret_text = NULL;
         *ret_digest = 0;
         *ret_error = (struct ldirectord_error){0};
-        int fd = open_regular_file(path, &st, ret_error);
+        auto_close int fd = open_regular_file(path, &st, ret_error);
         if (fd < 0)
                 return fd;
         int error = read_bytes(fd, (size_t)st.st_size, ret_text, &n);
-        close(fd);
         if (error) {
                 snprintf(ret_error->text, sizeof(ret_error->text), "%s", strerror(-error));
                 return error;
@@ -159,7 +158,7 @@ int plan_copy_files(struct director_plan *ret_plan, const struct plan_file *file
 static int resolve_from_hosts_file(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
 {
         char line[1024], *rest;
-        FILE *hosts = fopen("/etc/hosts", "re");
+        auto_fclose FILE *hosts = file_open_stream("/etc/hosts");
         bool found = false;
 
         while (hosts && !found && fgets(line, sizeof(line), hosts)) {
@@ -170,8 +169,6 @@ static int resolve_from_hosts_file(void *user, const char *name, sa_family_t fam
                 while (!found && (word = strtok_r(NULL, " \t\n", &rest)))
                         found = strcasecmp(word, name) == 0;
         }
-        if (hosts)
-                fclose(hosts);
         return found ? 0 : -ENOENT;
 }
 

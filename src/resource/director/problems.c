@@ -60,7 +60,7 @@ static bool director_forwarding_is_off(const struct lb_table *table, char text[s
         struct local_addresses own = {0};
 
         text[0] = '\0';
-        for (size_t i = 0; !text[0] && i < sizeof(setting) / sizeof(setting[0]); i++) {
+        for (size_t i = 0; !text[0] && i < ARRAY_SIZE(setting); i++) {
                 if (!is_sysctl_off(setting[i].path) || (own.count == 0 && local_addresses_read(&own) < 0))
                         continue;
                 const struct real_server *r = find_remote_nat_server(table, setting[i].family, &own);

@@ -53,7 +53,7 @@ int lb_service_key_parse(const char *text, struct lb_service_key *ret_key)
         if (!blank)
                 return -EINVAL;
         size_t n = (size_t)(blank - text);
-        if (!strncmp(text, "mark ", 5) || !strncmp(text, "mark6 ", 6)) {
+        if (text_starts_with(text, "mark ") || text_starts_with(text, "mark6 ")) {
                 if (!number_parse_u32(blank + 1, &mark) || mark == 0)
                         return -EINVAL;
                 *ret_key = (struct lb_service_key){.family = n == 5 ? AF_INET6 : AF_INET, .mark = mark};

@@ -4,6 +4,7 @@
 
 #include "base/child/account.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 
@@ -131,7 +132,7 @@ static void resolve_path(const char *path, char *const *mount_points, const stru
         text_copy(remaining, sizeof(remaining), path);
         for (at += strspn(at, "/"); *at && !l->error; at += strspn(at, "/")) {
                 size_t n = strcspn(at, "/"), used = strlen(l->path);
-                if (n == 2 && strncmp(at, "..", 2) == 0)
+                if (n == 2 && text_starts_with(at, ".."))
                         *(used ? strrchr(l->path, '/') : l->path) = '\0';
                 else if (n != 1 || at[0] != '.')
                         text_format(l->path + used, sizeof(l->path) - used, "/%.*s", (int)n, at);
@@ -160,12 +161,11 @@ static bool parent_has_entries(const struct path_lookup *l)
 
         text_copy(parent, sizeof(parent), l->path);
         strrchr(parent, '/')[1] = '\0';
-        DIR *directory = opendir(parent);
+        auto_closedir DIR *directory = opendir(parent);
         if (!directory)
                 return false;
         for (const struct dirent *e; !found && (e = readdir(directory));)
                 found = e->d_name[0] != '.';
-        closedir(directory);
         return found;
 }
 
@@ -214,19 +214,17 @@ static void find_executable(const struct prerequisites_probe *p, const struct ac
 static bool is_in_search_path(const struct prerequisites_probe *p, const struct account *a, const char *name)
 {
         const char *at = "";
-        char path[PATH_MAX];
         struct path_lookup l;
 
         for (char *const *variable = p->environment; *variable && !*at; variable++)
-                if (strncmp(*variable, "PATH=", 5) == 0)
+                if (text_starts_with(*variable, "PATH="))
                         at = *variable + 5;
         for (; *at; at += strspn(at, ":")) {
                 size_t n = strcspn(at, ":");
                 if (at[0] != '/')
                         /* A relative PATH entry depends on the working directory, so assume success. */
                         return true;
-                text_format(path, sizeof(path), "%.*s/%s", (int)n, at, name);
-                find_executable(p, a, path, &l);
+                find_executable(p, a, PATH_FORMAT("%.*s/%s", (int)n, at, name), &l);
                 if (!l.error)
                         return true;
                 at += n;
@@ -281,7 +279,7 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
         if (n == -1)
                 return set_failure_cause(p, "cannot read %s: %s", path, strerror(errno));
         head[n] = '\0';
-        if (strncmp(head, "#!", 2) == 0) {
+        if (text_starts_with(head, "#!")) {
                 head[strcspn(head, "\n")] = '\0';
                 return check_interpreter(p, a, path, head + 2);
         }

@@ -201,13 +201,12 @@ static void move_processes_to_cgroup(const char *cgroup)
 
         snprintf(path, sizeof(path), "/sys/fs/cgroup%s/cgroup.procs", cgroup);
         while (next_gluster_process(proc, &p)) {
-                int fd = p.in_sibling_cgroup ? -1 : open(path, O_WRONLY | O_CLOEXEC);
+                auto_close int fd = p.in_sibling_cgroup ? -1 : open(path, O_WRONLY | O_CLOEXEC);
                 if (fd == -1)
                         continue;
                 if (write(fd, p.pid, strlen(p.pid)) == -1)
                         fprintf(stderr, "cannot move the process %s to cgroup %s: %s\n", p.name, cgroup,
                                 strerror(errno));
-                close(fd);
         }
 }
 

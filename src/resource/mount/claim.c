@@ -2,6 +2,7 @@
 #include "resource/mount/claim.h"
 
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -152,19 +153,17 @@ static bool is_pid_file_unlocked(int lock)
 
 bool claim_renewer_is_running(const struct mount_params *params)
 {
-        int lock = open_pid_file(params);
+        auto_close int lock = open_pid_file(params);
 
         if (lock == -1)
                 agent_fail(AGENT_FAILED, "cannot open %s.keeper: %s", params->state_path, strerror(errno));
-        bool runs = !is_pid_file_unlocked(lock);
-        close(lock);
-        return runs;
+        return !is_pid_file_unlocked(lock);
 }
 
 void claim_renewer_stop(const struct mount_params *params)
 {
         char text[16];
-        int lock = open_pid_file(params);
+        auto_close int lock = open_pid_file(params);
 
         for (int i = 0; i < EXIT_POLLS_MAX && !is_pid_file_unlocked(lock); i++) {
                 ssize_t n = pread(lock, text, sizeof(text) - 1, 0);
@@ -173,5 +172,4 @@ void claim_renewer_stop(const struct mount_params *params)
                         kill(atoi(text), SIGTERM);
                 usleep(100000);
         }
-        close(lock);
 }

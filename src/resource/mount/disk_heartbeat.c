@@ -2,6 +2,7 @@
 #include "resource/mount/disk_heartbeat.h"
 
 #include "base/bytes.h"
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/mount/claim.h"
@@ -122,7 +123,7 @@ static struct heartbeat_record read_heartbeat_or_fail(const struct mount_params 
 
 void disk_heartbeat_acquire(const struct mount_params *params)
 {
-        int fd = open_partition(params, O_SYNC);
+        auto_close int fd = open_partition(params, O_SYNC);
 
         if (fd == -1)
                 agent_fail(AGENT_FAILED, "cannot open the disk heartbeat partition %s: %s", params->lease,
@@ -152,7 +153,6 @@ void disk_heartbeat_acquire(const struct mount_params *params)
                 fail_mounted_elsewhere(
                         params, &now,
                         "which claimed the disk heartbeat partition at the same time as this node. Check that only one cluster uses this disk");
-        close(fd);
 }
 
 /* Writes the next heartbeat, unless another machine has claimed the partition. The write does not use O_SYNC.
@@ -187,10 +187,8 @@ enum reservation_state disk_heartbeat_renew(const struct mount_params *params, i
 void disk_heartbeat_release(const struct mount_params *params)
 {
         struct heartbeat_record sign;
-        int fd = open_partition(params, 0);
+        auto_close int fd = open_partition(params, 0);
 
         if (fd != -1 && read_heartbeat(fd, &sign) == READ_HEARTBEAT && sign.claim == params->claim)
                 (void)write_heartbeat(fd, (struct heartbeat_record){.count = sign.count + 1});
-        if (fd != -1)
-                close(fd);
 }

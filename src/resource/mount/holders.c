@@ -62,13 +62,8 @@ static bool stat_bound_file(int process, int descriptor, struct statx *ret)
         /* Verify that the copy is still a Unix socket. The process may have reused the descriptor number in
          * the meantime, for a file on which this ioctl has another meaning. */
         (void)getsockopt(copy, SOL_SOCKET, SO_DOMAIN, &domain, &(socklen_t){sizeof(domain)});
-        int file = domain == AF_UNIX ? ioctl(copy, SIOCUNIXFILE) : -1;
-        bool bound =
-                file != -1 && statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, ret) == 0;
-
-        if (file != -1)
-                close(file);
-        return bound;
+        auto_close int file = domain == AF_UNIX ? ioctl(copy, SIOCUNIXFILE) : -1;
+        return file != -1 && statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, ret) == 0;
 }
 
 /* Returns true if `matches` accepts the file to which one of the process's sockets is bound. `matches`

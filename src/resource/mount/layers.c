@@ -169,7 +169,7 @@ static bool has_dm_uuid_prefix(const char *prefix, dev_t device)
 {
         char identity[NAME_MAX];
 
-        return strncmp(layers_dm_uuid(device, identity), prefix, strlen(prefix)) == 0;
+        return text_starts_with(layers_dm_uuid(device, identity), prefix);
 }
 
 bool layers_describe_upper_device(dev_t number, char *text, size_t size)
@@ -203,12 +203,10 @@ static bool is_in_crypttab(const char *name)
 {
         char line[4096], word[NAME_MAX];
         bool is = false;
-        FILE *f = fopen(CRYPTTAB_PATH, "re");
+        auto_fclose FILE *f = file_open_stream(CRYPTTAB_PATH);
 
         while (f && !is && fgets(line, sizeof(line), f))
                 is = sscanf(line, "%254s", word) == 1 && strcmp(word, name) == 0;
-        if (f)
-                fclose(f);
         return is;
 }
 

@@ -1,6 +1,7 @@
 /* The part of haven-mount that finds, takes over, activates and deactivates LVM logical volumes. */
 #include "resource/mount/layers.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "resource/agent/agent.h"
@@ -69,7 +70,7 @@ static int count_disks(char *const *argv, char disk[static VOLUME_NAME_SIZE])
         }
         for (char *word = strtok_r(message, " ,", &save); word; word = strtok_r(NULL, " ,", &save)) {
                 word[strcspn(word, "(")] = '\0';
-                if (strncmp(word, "/dev/", 5) != 0 || strcmp(word, disk) == 0)
+                if (!text_starts_with(word, "/dev/") || strcmp(word, disk) == 0)
                         continue;
                 text_copy(disk, VOLUME_NAME_SIZE, word);
                 count++;

@@ -3,6 +3,7 @@
 
 #include "base/child/environment.h"
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -148,8 +149,7 @@ static void run_key_test(const struct mount_params *params, struct key_test *tes
         if (!test->output[0])
                 text_format(test->output, MOUNT_PROGRAM_OUTPUT_SIZE, "cryptsetup ended with status %d",
                             (int)test->status);
-        if (lock != -1)
-                close(lock);
+        cleanup_close(&lock);
 }
 
 static bool is_cached_test_valid(const struct key_test *last, const struct key_test *test)

@@ -5,7 +5,10 @@
  * parameters in the environment. Any disk access can hang, and then blocks only this process. A hung process
  * keeps its lock until the kernel has finished the operation, so a stop never overtakes an earlier mount. */
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -150,30 +153,29 @@ static bool is_state_file_of_same_group(const char *own, const char *other)
 
 uint64_t mount_state_find_shared_disk_key(const struct mount_params *params)
 {
-        char directory[PATH_MAX], text[STATE_TEXT_SIZE], path[PATH_MAX];
+        char directory[PATH_MAX], text[STATE_TEXT_SIZE];
         const char *slash = strrchr(params->state_path, '/');
         uint64_t found = 0;
         struct dirent *e;
 
         text_format(directory, sizeof(directory), "%.*s", slash ? (int)(slash - params->state_path) : 0,
                     params->state_path);
-        DIR *d = slash && params->claim && !params->lease[0] && params->device_number ? opendir(directory)
-                                                                                      : NULL;
+        auto_closedir DIR *d = slash && params->claim && !params->lease[0] && params->device_number
+                                       ? opendir(directory)
+                                       : NULL;
         while (d && !found && (e = readdir(d))) {
                 if (!is_state_file_of_same_group(slash + 1, e->d_name))
                         continue;
                 struct mount_params other = {.device = e->d_name, .source = ""};
-                text_format(path, sizeof(path), "%s/%s", directory, e->d_name);
-                other.device_number =
-                        parse_state_file(text, file_read(path, text, sizeof(text) - 1), &other.claim);
+                other.device_number = parse_state_file(
+                        text, file_read(PATH_FORMAT("%s/%s", directory, e->d_name), text, sizeof(text) - 1),
+                        &other.claim);
                 if (other.device_number && other.claim &&
                     reservation_is_shared_by_devices(params->device_number, other.device_number,
                                                      other.claim) &&
                     !mount_is_disk_unused(&other))
                         found = other.claim;
         }
-        if (d)
-                closedir(d);
         return found;
 }
 
@@ -184,13 +186,12 @@ uint64_t mount_state_find_shared_disk_key(const struct mount_params *params)
 static void check_disk_readable(const struct mount_params *params)
 {
         void *block = aligned_alloc(IO_BLOCK_SIZE, IO_BLOCK_SIZE);
-        int fd = open(params->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        auto_close int fd = open(params->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
                 agent_fail(AGENT_FAILED, "cannot open %s: %s", params->device, strerror(errno));
         if (pread(fd, block, IO_BLOCK_SIZE, 0) != IO_BLOCK_SIZE)
                 agent_fail(AGENT_FAILED, "cannot read %s: %s", params->device, strerror(errno));
-        close(fd);
         free(block);
 }
 
@@ -282,7 +283,7 @@ static void monitor_mount(struct mount_params *params)
         const struct mount_entry *e = mount_find_visible_at(&t, params->directory);
         e = e ? e : mount_find_by_path(&t, params->directory);
         bool is_here = e && (params->device_number ? mount_matches_device(e, params->device_number)
-                                                   : strncmp(e->source, "/dev/", 5) == 0);
+                                                   : text_starts_with(e->source, "/dev/"));
         const struct mount_entry *elsewhere =
                 params->device_number ? mount_find_by_device(&t, params->device_number) : NULL;
         const struct mount_entry *listed = is_here ? e : elsewhere,

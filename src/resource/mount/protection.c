@@ -1,5 +1,6 @@
 /* The part of haven-mount that verifies, before mounting, that no other host has the file system mounted. It
  * also describes how the disk is protected from a second mount. */
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/mount/extfs.h"
@@ -127,7 +128,7 @@ void mount_print_protections(const struct mount_params *params)
         struct scsi_keys keys;
         struct extfs_state e;
         char why[SCSI_PATHS_ERROR_SIZE];
-        int fd = open(params->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        auto_close int fd = open(params->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
                 agent_fail(AGENT_INVALID_ARGUMENTS, "cannot open %s: %s", params->device, strerror(errno));
@@ -144,5 +145,4 @@ void mount_print_protections(const struct mount_params *params)
                                ? "; multiple mount protection is off and can be enabled with 'tune2fs -O mmp'"
                                : "");
         scsi_paths_close(&p);
-        close(fd);
 }

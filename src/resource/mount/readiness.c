@@ -1,6 +1,8 @@
 /* The readiness check of haven-mount, for a file system that is not mounted on this node. Another node may
  * have it mounted, so the device is only read, with O_DIRECT and without an exclusive open. The check ends at
  * the first problem. */
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
 #include "config/config.h"
@@ -56,18 +58,17 @@ static int read_device_header(const char *device, uint8_t *head)
                 FAIL_NOT_READY(PROBLEM_DEVICE, "cannot find the device %s: %s", device, strerror(errno));
         if (!S_ISBLK(st.st_mode))
                 FAIL_NOT_READY(PROBLEM_DEVICE, "%s is not a block device", device);
-        int fd = open(device, O_RDONLY | O_DIRECT | O_CLOEXEC);
+        auto_close int fd = open(device, O_RDONLY | O_DIRECT | O_CLOEXEC);
         if (fd == -1)
                 FAIL_NOT_READY(PROBLEM_DEVICE, "cannot open %s: %s", device, strerror(errno));
         if (ioctl(fd, BLKROGET, &read_only) == 0 && read_only)
                 FAIL_NOT_READY(PROBLEM_DEVICE, "%s is write-protected", device);
         ssize_t n = pread(fd, head, HEADER_BYTES, 0);
         if (n == HEADER_BYTES)
-                return fd;
+                return take_fd(&fd);
         if (n != -1 || errno != EBADE)
                 FAIL_NOT_READY(PROBLEM_DEVICE, "cannot read %s: %s", device,
                                n == -1 ? strerror(errno) : "the device returned no data");
-        close(fd);
         return -1;
 }
 
@@ -141,7 +142,7 @@ static bool is_fs_type_registered(const char *type)
 {
         char line[128], wanted[128];
         bool listed = false;
-        FILE *f = fopen("/proc/filesystems", "re");
+        auto_fclose FILE *f = file_open_stream("/proc/filesystems");
 
         if (!f)
                 FAIL_NOT_READY(PROBLEM_FS_TYPE,
@@ -150,7 +151,6 @@ static bool is_fs_type_registered(const char *type)
         text_format(wanted, sizeof(wanted), "\t%s\n", type);
         while (!listed && fgets(line, sizeof(line), f))
                 listed = strstr(line, wanted);
-        fclose(f);
         return listed;
 }
 

@@ -272,12 +272,11 @@ static int walk_device_stack(struct path_search *s, const char *directory, int d
 int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE])
 {
         struct path_search s = {.paths = ret_paths, .error_text = why};
-        char path[64];
 
         ret_paths->count = 0;
         why[0] = '\0';
-        snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
-        int error = walk_device_stack(&s, path, 0);
+        int error =
+                walk_device_stack(&s, PATH_FORMAT("/sys/dev/block/%u:%u", major(device), minor(device)), 0);
         if (!error && ret_paths->count == 0)
                 error = set_error(&s, -ENODEV, "%s", "none of the disk's SCSI devices (paths) can be opened");
         if (error)

@@ -116,8 +116,7 @@ static void loop_device_for_each(const struct mount_subtree *s,
                         add_device_numbers_from_sysfs(&loop, "dev");
                         found(&loop, user);
                 }
-                if (loop.fd != -1)
-                        close(loop.fd);
+                cleanup_close(&loop.fd);
         }
         globfree(&all);
 }
@@ -346,12 +345,10 @@ static const char *find_device_node(const struct mount_params *params, char path
 bool mount_is_disk_unused(const struct mount_params *params)
 {
         char path[PATH_MAX];
-        int fd = open(find_device_node(params, path), O_RDONLY | O_EXCL | O_CLOEXEC);
+        auto_close int fd = open(find_device_node(params, path), O_RDONLY | O_EXCL | O_CLOEXEC);
 
-        if (fd != -1) {
-                close(fd);
+        if (fd != -1)
                 return true;
-        }
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
                 agent_fail(AGENT_FAILED, "cannot determine whether %s is still in use: %s", params->device,
                            strerror(errno));

@@ -4,8 +4,10 @@
  * A client knows the server by the virtual IP that it has mounted. The records do not say which one that is,
  * so each client is notified from every virtual IP of its address family, as soon as this node has that
  * address. */
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/net/ip.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/nfs/nfs.h"
 
@@ -73,7 +75,7 @@ static void add_client(struct notifier *n, const char *address)
 {
         struct ip client;
 
-        if (strncmp(address, "::ffff:", 7) == 0 && strchr(address, '.'))
+        if (text_starts_with(address, "::ffff:") && strchr(address, '.'))
                 address += 7;
         if (ip_parse(address, &client) < 0) {
                 fprintf(stderr, "cannot notify the client %s, because that is not an IP address\n", address);
@@ -95,12 +97,11 @@ static void add_client(struct notifier *n, const char *address)
 static void read_client_record(struct notifier *n, int directory, const char *name)
 {
         char text[4096], address[64], *rest = text;
-        int fd = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        auto_close int fd = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
         if (fd == -1)
                 return;
         ssize_t length = read(fd, text, sizeof(text) - 1);
-        close(fd);
         text[length > 0 ? length : 0] = '\0';
         for (const char *line; (line = strsep(&rest, "\n"));)
                 if (sscanf(line, "%*s %*s %*s %*s %*s %63s", address) == 1)
@@ -263,8 +264,7 @@ void nfs_notify_clients(const struct nfs_server *s, const char *directory, uint3
         }
         closedir(d);
         for (size_t i = 0; i < n.source_count; i++)
-                if (n.socket[i].fd != -1)
-                        close(n.socket[i].fd);
+                cleanup_close(&n.socket[i].fd);
         free(n.source);
         free(n.socket);
         free(n.list);

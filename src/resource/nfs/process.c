@@ -82,10 +82,8 @@ void nfs_exit_on_error(int result, const char *what)
 
 void nfs_bind_mount(int source, const char *target)
 {
-        char path[32];
-
-        text_format(path, sizeof(path), "/proc/self/fd/%d", source);
-        nfs_exit_on_error(mount(path, target, NULL, MS_BIND, NULL), target);
+        nfs_exit_on_error(mount(PATH_FORMAT("/proc/self/fd/%d", source), target, NULL, MS_BIND, NULL),
+                          target);
         close(source);
 }
 

@@ -1,6 +1,7 @@
 /* A minimal client for RPC, rpcbind and NFS version 4, with which haven-nfs checks the server (RFC 5531, RFC
  * 1833, RFC 7530). */
 #include "base/bytes.h"
+#include "base/cleanup.h"
 #include "base/net/socket.h"
 #include "resource/nfs/nfs.h"
 
@@ -111,7 +112,7 @@ static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, 
         static uint8_t reply[RPC_REPLY_BYTES_MAX];
         size_t length = (size_t)(w->at - call);
         uint32_t mark = htonl(LAST_FRAGMENT | (uint32_t)(length - sizeof(mark)));
-        int fd = w->failed ? -1 : connect_to_server(s, ms);
+        auto_close int fd = w->failed ? -1 : connect_to_server(s, ms);
 
         if (fd == -1)
                 return false;
@@ -121,7 +122,6 @@ static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, 
         length = ntohl(mark) & ~LAST_FRAGMENT;
         replied = replied && length <= RPC_REPLY_BYTES_MAX &&
                   recv(fd, reply, length, MSG_WAITALL) == (ssize_t)length;
-        close(fd);
         reader_init(r, reply, replied ? length : 0);
         return reader_get_u32(r) == CALL_ID;
 }

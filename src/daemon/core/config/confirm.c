@@ -8,6 +8,7 @@
  * configuration file has a different digest, which means that it was edited again. */
 #include "daemon/core/core.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -144,14 +145,13 @@ static void on_config_error(void *user, const char *file, int line, const char *
  * such file, or if the configuration file has been edited since the unconfirmed reload. */
 static bool read_rollback_header(const struct core *core, char path[static PATH_SIZE], instant *ret_at)
 {
-        FILE *file =
-                path_join(core->options.run_dir, PATH_ROLLBACK_CONFIG, path) == 0 ? fopen(path, "re") : NULL;
+        auto_fclose FILE *file = path_join(core->options.run_dir, PATH_ROLLBACK_CONFIG, path) == 0
+                                         ? file_open_stream(path)
+                                         : NULL;
         uint64_t digest;
         bool known =
                 file && fscanf(file, "# until %" SCNd64 " instead of %" SCNx64, &ret_at->us, &digest) == 2;
 
-        if (file)
-                fclose(file);
         return known && digest == core->config->digest;
 }
 

@@ -2,7 +2,9 @@
  * haven-core. */
 #include "daemon/core/config/loader.h"
 
+#include "base/array.h"
 #include "base/child/worker.h"
+#include "base/memory_file.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 
@@ -32,10 +34,10 @@ static void build_director_plan(struct loaded_config *loaded, size_t group, size
         struct config_director *d = config_director_of(&loaded->config->group[group].resource[resource]);
         struct prebuilt_plan *made = calloc(1, sizeof(*made));
 
-        loaded->plan = reallocarray(loaded->plan, loaded->plan_count + 1, sizeof(*loaded->plan));
-        if (!loaded->plan || !made)
+        struct loaded_director_plan *plan = ARRAY_APPEND(loaded->plan, loaded->plan_count);
+        if (!plan || !made)
                 abort();
-        loaded->plan[loaded->plan_count++] = (struct loaded_director_plan){
+        *plan = (struct loaded_director_plan){
                 .group = (int)group, .resource = (int)resource, .prebuilt = made};
         made->error = plan_from_config(d, &made->plan, made->error_text);
         d->prepared_plan = made;
@@ -72,12 +74,11 @@ static void find_missing_mirror_dirs(struct loaded_config *loaded)
                             is_on_group_filesystem(&loaded->config->group[g], m->name) ||
                             access(m->name, F_OK) == 0 || errno != ENOENT)
                                 continue;
-                        loaded->missing_dir = reallocarray(loaded->missing_dir, loaded->missing_dir_count + 1,
-                                                           sizeof(*loaded->missing_dir));
-                        if (!loaded->missing_dir)
+                        struct missing_mirror_dir *missing =
+                                ARRAY_APPEND(loaded->missing_dir, loaded->missing_dir_count);
+                        if (!missing)
                                 abort();
-                        loaded->missing_dir[loaded->missing_dir_count++] =
-                                (struct missing_mirror_dir){.group = (int)g, .resource = (int)r};
+                        *missing = (struct missing_mirror_dir){.group = (int)g, .resource = (int)r};
                 }
 }
 
@@ -87,10 +88,8 @@ static void load_in_worker(void *user)
         struct loaded_config *loaded = &loader->result;
         char reason[KEY_ERROR_SIZE];
         size_t size;
-        FILE *to = open_memstream(&loaded->messages, &size);
+        FILE *to = memory_stream_open(&loaded->messages, &size);
 
-        if (!to)
-                abort();
         loaded->config = config_load(loader->path, on_config_error, to);
         if (loaded->config)
                 secret_register_for_redaction(loaded->config);

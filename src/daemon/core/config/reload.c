@@ -2,6 +2,7 @@
  * compared with the current one and checked against the running cluster. Only then does it replace the
  * current configuration. */
 #include "base/log.h"
+#include "base/memory_file.h"
 #include "config/node_overrides.h"
 #include "config/output/diff.h"
 #include "daemon/core/config/admin.h"
@@ -19,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 /* Maximum size of the list of differences in a response. Further lines are only counted. */
 #define RESPONSE_SIZE_MAX (64 * 1024)
@@ -706,10 +708,8 @@ static void complete_dry_run(struct core *core, struct reload_request *request, 
 {
         char *text = NULL;
         size_t size;
-        struct reload_report r = {.to = open_memstream(&text, &size), .dry_run = true};
+        struct reload_report r = {.to = memory_stream_open(&text, &size), .dry_run = true};
 
-        if (!r.to)
-                abort();
         fputs(fresh->messages, r.to);
         if (core->rollback_config)
                 fputs("'haven reload --confirm' is waiting for confirmation; run 'haven confirm' on this node first\n",
@@ -735,10 +735,8 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
         const char *end = NULL;
         char *text = NULL, *whole;
         size_t size;
-        struct reload_report r = {.to = open_memstream(&text, &size), .text = &text};
+        struct reload_report r = {.to = memory_stream_open(&text, &size), .text = &text};
 
-        if (!r.to)
-                abort();
         fputs(fresh->messages, r.to);
         if (fresh->config)
                 end = validate_and_apply_config(reload->core, fresh, request->confirm, &r);
@@ -797,7 +795,7 @@ static int create_reload_queue(struct core *core)
 
 static void enqueue_reload(struct core *core, span confirm, bool check, struct api_reply *reply)
 {
-        struct reload_request *request = calloc(1, sizeof(*request)), **last;
+        struct reload_request *request = calloc(1, sizeof(*request));
         int error = core->reload ? 0 : create_reload_queue(core);
         char text[] = "cannot start a thread to read the configuration: out of memory or threads";
 
@@ -808,9 +806,7 @@ static void enqueue_reload(struct core *core, span confirm, bool check, struct a
                 finish_request(request, error, text);
                 return;
         }
-        for (last = &core->reload->first; *last; last = &(*last)->next)
-                ;
-        *last = request;
+        LL_APPEND(core->reload->first, request);
         if (core->reload->first == request)
                 start_next_load(core->reload);
 }

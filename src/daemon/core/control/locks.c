@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/handle.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/core/control/locks_internal.h"
@@ -30,6 +31,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #define CLIENTS_MAX          128
 #define GRACE_PERIOD_DEFAULT span_s(10)
@@ -85,11 +87,7 @@ static void close_client(struct lock_client *c)
         struct local_lock *h = c->name[0] ? core_locks_find_held(l, text_hash(c->name)) : NULL;
         char name[DOCUMENT_NAME_SIZE];
 
-        for (struct lock_client **at = &l->first; *at; at = &(*at)->next)
-                if (*at == c) {
-                        *at = c->next;
-                        break;
-                }
+        LL_DELETE(l->first, c);
         l->client_count--;
         if (c->move)
                 run_cgroup_cancel_move(c->move);
@@ -129,12 +127,13 @@ static const char *find_command_in_cmdline(const char *words, size_t n, const ch
  * reading /proc does not wait for a disk. */
 static void describe_client_process(struct lock_client *c)
 {
-        char path[64], name[32] = "", words[2048] = "";
+        char name[32] = "", words[2048] = "";
         const char *command = NULL;
 
         (void)proc_read_name(c->pid, name, sizeof(name));
-        snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)c->pid);
-        ssize_t n = strcmp(name, "haven") == 0 ? file_read(path, words, sizeof(words) - 1) : 0;
+        ssize_t n = strcmp(name, "haven") == 0 ? file_read(PATH_FORMAT("/proc/%d/cmdline", (int)c->pid),
+                                                           words, sizeof(words) - 1)
+                                               : 0;
         if (n > 0)
                 command = find_command_in_cmdline(words, (size_t)n, c->name + 1);
         if (command)
@@ -298,10 +297,7 @@ static void on_connection(uv_stream_t *server, int status)
                 uv_close((uv_handle_t *)&c->pipe, loop_free_handle_data);
                 return;
         }
-        struct lock_client **last = &l->first;
-        while (*last)
-                last = &(*last)->next;
-        *last = c;
+        LL_APPEND(l->first, c);
         l->client_count++;
         if (uv_fileno((uv_handle_t *)&c->pipe, &fd) != 0 || peer_get_credentials(fd, &who) != 0 ||
             !core_client_may_use_locks(l->core, &who)) {

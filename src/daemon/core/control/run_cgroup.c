@@ -47,11 +47,9 @@ static int add_process_to_cgroup(const char *path, pid_t pid)
  * another user's process can then reuse the PID. */
 static bool is_process_owned_by(pid_t pid, uid_t uid)
 {
-        char path[32];
         struct stat st;
 
-        snprintf(path, sizeof(path), "/proc/%d", (int)pid);
-        return stat(path, &st) == 0 && st.st_uid == uid;
+        return stat(PATH_FORMAT("/proc/%d", (int)pid), &st) == 0 && st.st_uid == uid;
 }
 
 static void move_process(void *user)

@@ -4,6 +4,8 @@
 #include "daemon/core/core.h"
 
 #include "base/log.h"
+#include "base/memory_file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
 #include "config/resource/replicas.h"
@@ -149,7 +151,7 @@ void core_replication_on_report(struct core *core, int group)
 void core_restore_database_names(struct core *core)
 {
         struct data_settings s = {0};
-        char path[PATH_SIZE + 2 * NAME_SIZE + 16], name[DATA_NAME_SIZE];
+        char name[DATA_NAME_SIZE];
 
         text_copy(s.cluster, sizeof(s.cluster), core->config->cluster);
         text_copy(s.node[0].name, sizeof(s.node[0].name), core->options.node);
@@ -160,8 +162,7 @@ void core_restore_database_names(struct core *core)
                 if (!config_replicated_resource(g) || !config_replicated_path(r)[0] ||
                     !group_has_node(g, core->self))
                         continue;
-                text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, r->name);
-                if (access(path, F_OK) == 0)
+                if (access(PATH_FORMAT("%s/%s.%s/memory", core->data_dir, g->name, r->name), F_OK) == 0)
                         /* This node already has a record of the database under its configured name, so the
                          * database was not renamed. */
                         continue;
@@ -182,10 +183,8 @@ char *core_list_database_names(const struct core *core)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = open_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
-        if (!to)
-                abort();
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct config_resource *r = config_replicated_resource(g);

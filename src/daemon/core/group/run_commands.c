@@ -6,6 +6,7 @@
 #include "daemon/core/core.h"
 
 #include "api/library/run_commands.h"
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/log.h"
 #include "resource/engine/exec/cgroup.h"
@@ -48,8 +49,7 @@ void core_run_commands_ensure_file(struct core *core)
 
         if (r->fd == -1 || fstat(r->fd, &st) == -1 || st.st_nlink > 0)
                 return;
-        if (r->unlinked_fd != -1)
-                close(r->unlinked_fd);
+        cleanup_close(&r->unlinked_fd);
         r->unlinked_fd = r->fd;
         r->fd = open_lock_file(core);
 }
@@ -76,10 +76,8 @@ void core_run_commands_close(struct core *core)
 {
         if (!core->runs)
                 return;
-        if (core->runs->fd != -1)
-                close(core->runs->fd);
-        if (core->runs->unlinked_fd != -1)
-                close(core->runs->unlinked_fd);
+        cleanup_close(&core->runs->fd);
+        cleanup_close(&core->runs->unlinked_fd);
         uv_close((uv_handle_t *)&core->runs->timer, loop_free_handle_data);
         core->runs = NULL;
 }

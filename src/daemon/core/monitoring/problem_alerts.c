@@ -4,6 +4,7 @@
  * replicated alert state, so that a new leader or a restarted havend does not announce them again. */
 #include "daemon/core/monitoring/watch.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 
@@ -63,7 +64,7 @@ static int write_problem_record(struct monitoring *mon, struct problem p)
  * "". */
 static const char *get_problem_subject(const struct problem *p)
 {
-        if (strncmp(p->object, "watch ", strlen("watch ")) == 0)
+        if (text_starts_with(p->object, "watch "))
                 return p->object + strlen("watch ");
         return p->group[0] ? p->group : p->node;
 }

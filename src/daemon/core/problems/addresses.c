@@ -9,6 +9,7 @@
  * groups move. */
 #include "daemon/core/problems/problems.h"
 
+#include "base/parse.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
@@ -274,7 +275,7 @@ static bool is_peer_gateway_state_unknown(const struct core *core, int node, uin
                 if (!strcmp(p->code, "report-missing") || !strcmp(p->code, problem_interface_down.code) ||
                     !strcmp(p->code, problem_interface_missing.code) ||
                     (!strcmp(p->code, problem_gateway_unreachable.code) &&
-                     !strncmp(p->object, "node ", strlen("node "))))
+                     text_starts_with(p->object, "node ")))
                         return true;
         }
         return false;
@@ -374,7 +375,7 @@ static void report_missing_gateway(const struct core *core, const struct problem
                 const struct problem *p = &list->item[i];
                 int group = config_find_group(core->config, p->group);
                 if (strcmp(p->code, problem_gateway_unreachable.code) != 0 ||
-                    !strncmp(p->object, "node ", strlen("node ")) || !strcmp(p->node, to->node) ||
+                    text_starts_with(p->object, "node ") || !strcmp(p->node, to->node) ||
                     (group >= 0 && !(groups >> group & 1)))
                         continue;
                 struct problem *own = problem_raise(

@@ -5,6 +5,7 @@
 #include "api/view_json.h"
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/cleanup.h"
 #include "base/io.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
@@ -313,10 +314,8 @@ int core_inspection_open(struct core *core)
 
 static void close_files(struct inspector *in)
 {
-        if (in->request_fd != -1)
-                close(in->request_fd);
-        if (in->reply_fd != -1)
-                close(in->reply_fd);
+        cleanup_close(&in->request_fd);
+        cleanup_close(&in->reply_fd);
 }
 
 void core_inspection_close(struct core *core)

@@ -3,6 +3,7 @@
  * A check of the virtual IP shows whether other machines can reach the service, which the active node cannot
  * see by itself. In a group that starts no program, a check of the local machine tests something that must
  * already be running before a failover. */
+#include "base/parse.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "config/resource_type.h"
@@ -29,7 +30,7 @@ static struct ip get_target(const struct config_check *check)
         size_t n = strcspn(start, "/?#");
         bool bracketed = n > 2 && start[0] == '[' && start[n - 1] == ']';
         text_format(host, sizeof(host), "%.*s", (int)(bracketed ? n - 2 : n), start + bracketed);
-        if (strcmp(host, "localhost") == 0 || strncmp(host, "localhost:", strlen("localhost:")) == 0)
+        if (strcmp(host, "localhost") == 0 || text_starts_with(host, "localhost:"))
                 text_copy(host, sizeof(host), "127.0.0.1");
         return ip_parse_endpoint(host, &ip, &port) == 0 ? ip : (struct ip){0};
 }
@@ -85,7 +86,7 @@ static bool is_explained(const struct core *core, const char *group, const char 
                     strcmp(p->code, problem_group_unreachable.code) == 0)
                         continue;
                 *ret_is_filtered |= strcmp(p->code, "port-filtered") == 0 && strcmp(p->node, owner) == 0;
-                if (p->severity == SEVERITY_SERVICE_DOWN || strncmp(p->code, "interface-", 10) == 0 ||
+                if (p->severity == SEVERITY_SERVICE_DOWN || text_starts_with(p->code, "interface-") ||
                     text_has_word("link-down link-one-way gateway-unreachable address-off-subnet maintenance",
                                   p->code))
                         return true;

@@ -11,13 +11,14 @@
  *
  * The exit status is an `enum probe_exit_status`, and the first line of output describes the result. */
 #include "local_probe.h"
-#include "percent.h"
-
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/system/libsystemd.h"
 #include "base/text.h"
+#include "percent.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -155,7 +156,7 @@ static int process_matches_program(const char *pid, const char *program)
                 return 1;
         /* Also match command lines such as "python3 /usr/bin/service" and "nginx: master process ...". */
         const char *second = text + strlen(text) + 1;
-        if (strncmp(text, program, strlen(program)) == 0 && text[strlen(program)] == ':')
+        if (text_starts_with(text, program) && text[strlen(program)] == ':')
                 return 1;
         return second < text + n && second[0] == '/' &&
                (strcmp(get_basename(second), program) == 0 || strcmp(second, program) == 0);
@@ -163,7 +164,7 @@ static int process_matches_program(const char *pid, const char *program)
 
 static enum probe_exit_status probe_process(const char *program, long long minimum)
 {
-        DIR *all = opendir("/proc");
+        auto_closedir DIR *all = opendir("/proc");
         const struct dirent *entry;
         char own[24];
         long long count = 0, dead = 0;
@@ -181,7 +182,6 @@ static enum probe_exit_status probe_process(const char *program, long long minim
                 else
                         count++;
         }
-        closedir(all);
         printf("%lld running, at least %lld required%s\n", count, minimum,
                dead > 0 ? " (zombie processes are not counted)" : "");
         return count == 0 ? PROBE_EXIT_MISSING : count < minimum ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
@@ -205,7 +205,7 @@ static long long get_link_speed(int fd, const char *device)
 static enum probe_exit_status probe_interface(const char *device, long long speed_min)
 {
         struct ifreq interface = {0};
-        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
         strncpy(interface.ifr_name, device, sizeof(interface.ifr_name) - 1);
         if (fd == -1 || ioctl(fd, SIOCGIFFLAGS, &interface) == -1) {
@@ -215,7 +215,6 @@ static enum probe_exit_status probe_interface(const char *device, long long spee
         }
         bool up = interface.ifr_flags & IFF_UP, runs = interface.ifr_flags & IFF_RUNNING;
         long long speed = get_link_speed(fd, device);
-        close(fd);
         if (!up || !runs)
                 printf("%s\n", up ? "no carrier" : "the interface is down");
         else if (speed > 0)

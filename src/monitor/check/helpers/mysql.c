@@ -2,6 +2,8 @@
  * query. See sql_probe.h. */
 #include "monitor/check/helpers/sql_probe.h"
 
+#include "base/text.h"
+
 #include <errmsg.h>
 #include <errno.h>
 #include <mysql.h>
@@ -107,7 +109,7 @@ static void trust_system_certificates(void)
         static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt",
                                               "/etc/pki/tls/certs/ca-bundle.crt"};
 
-        for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(bundles); i++)
                 if (access(bundles[i], R_OK) == 0) {
                         mysql_options(mysql, MYSQL_OPT_SSL_CA, bundles[i]);
                         return;

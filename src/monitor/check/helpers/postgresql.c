@@ -2,6 +2,7 @@
  * See sql_probe.h. */
 #include "monitor/check/helpers/sql_probe.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@ static int errno_from_message(const char *text)
                                     ENETUNREACH,  ENETDOWN,  EPROTO,     EADDRNOTAVAIL, EPERM,
                                     EACCES,       EMFILE,    ENFILE,     ENOBUFS};
 
-        for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(known); i++)
                 if (strstr(text, strerror(known[i])) != NULL)
                         return known[i];
         return 0;
@@ -30,8 +31,8 @@ static int errno_from_message(const char *text)
  * (insufficient privilege) mean that access is denied. Any other error counts as an unexpected response. */
 static enum probe_reason reason_from_sqlstate(const char *sqlstate)
 {
-        return strncmp(sqlstate, "28", 2) == 0 || strncmp(sqlstate, "42501", 5) == 0 ? REASON_DENIED
-                                                                                     : REASON_MISMATCH;
+        return text_starts_with(sqlstate, "28") || text_starts_with(sqlstate, "42501") ? REASON_DENIED
+                                                                                       : REASON_MISMATCH;
 }
 
 /* Returns a pointer to the SQLSTATE in a server message, or NULL if there is none. With PQERRORS_VERBOSE, the

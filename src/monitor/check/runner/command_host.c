@@ -5,7 +5,10 @@
 #include "base/child/account.h"
 #include "base/child/process.h"
 #include "base/child/sandbox.h"
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
 
@@ -22,6 +25,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <utlist.h>
 #include <uv.h>
 
 #define CORE_SOCKET_FD       3
@@ -172,19 +176,16 @@ static void reap_or_kill_orphan(pid_t pid)
  * other orphan is killed. */
 static void reap_or_kill_orphans(uv_signal_t *handle, int signal)
 {
-        char path[64];
-        FILE *children;
+        auto_fclose FILE *children =
+                file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", (int)getpid(), (int)getpid()));
         int pid;
 
-        snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)getpid(), (int)getpid());
-        children = fopen(path, "re");
         if (children == NULL)
                 /* The kernel does not provide this file, so orphans cannot be listed. Those that remain in a
                  * command's process group are still killed by on_command_exited(). */
                 return;
         while (fscanf(children, "%d", &pid) == 1)
                 reap_or_kill_orphan(pid);
-        fclose(children);
 }
 
 /* --- Running a command --- */
@@ -196,18 +197,13 @@ static void on_handle_closed(uv_handle_t *handle)
         if (--r->handles > 0)
                 return;
         close(r->pidfd);
-        if (r->socket != -1)
-                close(r->socket);
+        cleanup_close(&r->socket);
         free(r);
 }
 
 static void remove_running_command(struct running_command *r)
 {
-        struct running_command **at = &host_state.runs;
-
-        while (*at != r)
-                at = &(*at)->next;
-        *at = r->next;
+        LL_DELETE(host_state.runs, r);
         host_state.count--;
         uv_close((uv_handle_t *)&r->exit_poll, on_handle_closed);
         uv_close((uv_handle_t *)&r->cancel_poll, on_handle_closed);
@@ -260,8 +256,7 @@ static int monitor_child(pid_t pid, uint64_t key, int socket)
                 return -ENOMEM;
         r->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         if (r->pidfd == -1 || uv_poll_init(&host_state.loop, &r->exit_poll, r->pidfd) != 0) {
-                if (r->pidfd != -1)
-                        close(r->pidfd);
+                cleanup_close(&r->pidfd);
                 free(r);
                 return -EMFILE;
         }

@@ -1,6 +1,7 @@
 /* An edge-triggered epoll instance inside haven-checker's libuv event loop. */
 #include "monitor/check/runner/poller.h"
 
+#include "base/cleanup.h"
 #include "base/handle.h"
 
 #include <errno.h>
@@ -43,8 +44,7 @@ int poller_new(uv_loop_t *loop, struct poller **ret_poller)
         p->epoll = epoll_create1(EPOLL_CLOEXEC);
         r = p->epoll == -1 ? -errno : uv_poll_init(loop, &p->poll, p->epoll);
         if (r != 0) {
-                if (p->epoll != -1)
-                        close(p->epoll);
+                cleanup_close(&p->epoll);
                 free(p);
                 return r;
         }

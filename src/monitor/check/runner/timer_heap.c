@@ -1,6 +1,8 @@
 /* The binary heap with which haven-checker schedules its probes and their timeouts. */
 #include "monitor/check/runner/timer_heap.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -41,22 +43,10 @@ static void restore_heap_order(struct timer_heap *h, size_t place, struct timer_
                 sift_down(h, place, m);
 }
 
-static int grow_heap(struct timer_heap *h)
-{
-        size_t capacity = h->capacity == 0 ? 16 : h->capacity * 2;
-        struct timer_heap_slot *at = reallocarray(h->slot, capacity, sizeof(*at));
-
-        if (at == NULL)
-                return -ENOMEM;
-        h->slot = at;
-        h->capacity = capacity;
-        return 0;
-}
-
 int timer_heap_add(struct timer_heap *h, struct timer_entry *entry, uint64_t from_ms, uint64_t by_ms)
 {
         assert(entry->heap_index == 0 && from_ms <= by_ms);
-        if (h->count + 1 >= h->capacity && grow_heap(h) != 0)
+        if (!ARRAY_RESERVE(h->slot, h->capacity, h->count + 2))
                 return -ENOMEM;
         entry->earliest_ms = from_ms;
         h->count++;

@@ -1,9 +1,9 @@
 /* Finds the implementation of a check type in haven-checker. Each type is built in, is loaded from a shared
  * object on first use, or both. */
+#include "base/log.h"
+#include "base/path.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/runner/host_lookup.h"
-
-#include "base/log.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -60,11 +60,9 @@ int probe_find_ops(const struct config_check *check, const char *object_dir,
 int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_kind)
 {
         static bool complained;
-        char path[512];
         void *object;
 
-        snprintf(path, sizeof(path), "%s/haven-check-dns.so", object_dir);
-        object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
+        object = dlopen(PATH_FORMAT("%s/haven-check-dns.so", object_dir), RTLD_NOW | RTLD_LOCAL);
         *ret_kind = object == NULL ? NULL : dlsym(object, "lookup_names");
         if (*ret_kind != NULL)
                 return 0;

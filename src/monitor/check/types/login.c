@@ -1,12 +1,12 @@
 /* The `ftp`, `smtp`, `imap`, `pop3` and `ldap` check types of haven-checker, implemented with libcurl. A
  * probe opens a session, logs in if a user is configured, sends one harmless command and closes the session
  * cleanly. */
-#include "monitor/check/types/common/curl_loop.h"
-#include "monitor/check/types/common/pattern_cache.h"
-
 #include "base/compat/curl_compat.h"
 #include "base/handle.h"
+#include "base/parse.h"
 #include "base/text.h"
+#include "monitor/check/types/common/curl_loop.h"
+#include "monitor/check/types/common/pattern_cache.h"
 
 #include <errno.h>
 #include <search.h>
@@ -172,10 +172,10 @@ static bool is_error_line(const char *line)
 {
         const char *word = strchr(line, ' ');
 
-        return strncmp(line, "-ERR", 4) == 0 ||
+        return text_starts_with(line, "-ERR") ||
                (strlen(line) > 4 && (line[0] == '4' || line[0] == '5') && line[3] == ' ') ||
-               (word != NULL && (strncmp(word, " NO ", 4) == 0 || strncmp(word, " BAD ", 5) == 0 ||
-                                 strncmp(word, " BYE ", 5) == 0));
+               (word != NULL && (text_starts_with(word, " NO ") || text_starts_with(word, " BAD ") ||
+                                 text_starts_with(word, " BYE ")));
 }
 
 /* Receives the server's responses. Limits their total size, and records only the greeting, errors and the
@@ -188,7 +188,7 @@ static size_t on_server_response(char *bytes, size_t size, size_t n, void *user)
         snprintf(line, sizeof(line), "%.*s", (int)n, bytes);
         line[strcspn(line, "\r\n")] = '\0';
         if (p->bytes == 0)
-                p->greeted = strncmp(line, "+OK", 3) == 0;
+                p->greeted = text_starts_with(line, "+OK");
         if (is_error_line(line))
                 text_copy(p->error_line, sizeof(p->error_line), line);
         if (find_offered_sasl_fallback(line) != FALLBACK_NONE)

@@ -1,6 +1,8 @@
 /* The Redis protocol code that redis.c and redis_tls.c share in haven-checker. */
 #include "monitor/check/types/redis_protocol.h"
 
+#include "base/parse.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +25,7 @@ static bool evaluate_response_line(struct redis_response_parser *a, const char *
         if (!a->awaiting_auth && strcmp(line, "+PONG") == 0)
                 return set_probe_result(result, REASON_OK, "");
         if (line[0] == '-' &&
-            (a->awaiting_auth || strncmp(line, "-NOAUTH", 7) == 0 || strncmp(line, "-NOPERM", 7) == 0))
+            (a->awaiting_auth || text_starts_with(line, "-NOAUTH") || text_starts_with(line, "-NOPERM")))
                 return set_probe_result(result, REASON_DENIED, line + 1);
         if (line[0] == '-')
                 return set_probe_result(result, REASON_MISMATCH, line + 1);

@@ -1,5 +1,6 @@
 /* The `sip` check type of haven-checker. It sends an OPTIONS request (RFC 3261 section 11), which every SIP
  * server answers without a login. */
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "monitor/check/types/common/status_code.h"
 #include "monitor/check/types/common/udp_request.h"
@@ -242,8 +243,7 @@ static int start_tcp_probe(struct probe *p, uv_loop_t *loop)
         p->fd = probe_connect(&p->check->ip, p->check->port, &p->check->source);
         r = p->fd < 0 ? p->fd : uv_poll_init(loop, &p->poll, p->fd);
         if (r != 0) {
-                if (p->fd >= 0)
-                        close(p->fd);
+                cleanup_close(&p->fd);
                 return r;
         }
         p->poll.data = p;

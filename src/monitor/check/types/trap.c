@@ -3,6 +3,7 @@
  *
  * One socket receives the traps for all checks on a port. The last trap of a check is kept until the check is
  * stopped. */
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/poll.h"
@@ -126,7 +127,8 @@ static int open_trap_socket(uint16_t port, const struct ip *source)
 {
         static const struct ip any4 = {.family = AF_INET}, any6 = {.family = AF_INET6};
         const struct ip *at = source->family != 0 ? source : &any6;
-        int fd = socket(at->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), off = 0;
+        auto_close int fd = socket(at->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        int off = 0;
         struct sockaddr_storage own;
 
         if (fd == -1 && source->family == 0) { /* Fall back to IPv4 if the kernel has no IPv6. */
@@ -137,12 +139,9 @@ static int open_trap_socket(uint16_t port, const struct ip *source)
                 return -errno;
         if (at->family == AF_INET6)
                 setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
-        if (bind(fd, (struct sockaddr *)&own, ip_to_sockaddr(at, port, &own)) == -1) {
-                int r = -errno;
-                close(fd);
-                return r;
-        }
-        return fd;
+        if (bind(fd, (struct sockaddr *)&own, ip_to_sockaddr(at, port, &own)) == -1)
+                return -errno;
+        return take_fd(&fd);
 }
 
 static bool listener_serves_check(const struct trap_listener *h, const struct config_check *c)
@@ -171,8 +170,7 @@ static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const str
         if (r >= 0)
                 r = uv_poll_init(loop, &h->poll, h->fd);
         if (r != 0) {
-                if (h->fd >= 0)
-                        close(h->fd);
+                cleanup_close(&h->fd);
                 free(h);
                 return r;
         }

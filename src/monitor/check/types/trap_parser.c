@@ -1,6 +1,8 @@
 /* The parser of untrusted mon trap datagrams, for haven-checker's `trap` check type. */
 #include "monitor/check/types/trap_parser.h"
 
+#include "base/text.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <stdbool.h>
@@ -61,7 +63,7 @@ static bool parse_trap_line(struct trap *t, const char *line, size_t n, bool *re
         } names[] = {{"grp=", t->group}, {"svc=", t->service}, {"usr=", t->user}, {"pas=", t->password}};
         char number[24];
 
-        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
                 if (n >= 4 && memcmp(line, names[i].tag, 4) == 0)
                         return unescape_value(line + 4, n - 4, names[i].to, TRAP_NAME_SIZE);
         if (n >= 4 && memcmp(line, "sta=", 4) == 0) {

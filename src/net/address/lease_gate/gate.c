@@ -2,6 +2,7 @@
  * runs in haven-core. */
 #include "net/address/lease_gate/gate.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "net/address/lease_gate/maps.h"
@@ -429,7 +430,7 @@ int lease_gate_for_each_leftover_ip(uint32_t instance, struct netlink *n, unsign
 
         if (gate_hook_find_program(n, ifindex, instance, true, &id) < 0)
                 return 0;
-        int map = open_address_map(id);
+        auto_close int map = open_address_map(id);
         if (map < 0)
                 return map;
         while (bpf_map_get_next_key(map, before, &key) == 0) {
@@ -439,6 +440,5 @@ int lease_gate_for_each_leftover_ip(uint32_t instance, struct netlink *n, unsign
                         on_found(user, &ip, entry.prefix);
                 before = &key;
         }
-        close(map);
         return 0;
 }

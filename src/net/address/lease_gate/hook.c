@@ -1,5 +1,7 @@
 /* The rtnetlink traffic control requests that attach, find and detach the lease filter. */
 #include "net/address/lease_gate/hook.h"
+
+#include "base/cleanup.h"
 #include "net/address/lease_gate/tcx.h"
 
 #include <arpa/inet.h>
@@ -130,11 +132,10 @@ int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instanc
                     get_tc_filter_program_id(n, ifindex, direction,
                                              make_filter_handle(instance, CLSACT_FOREIGN), ret_id) == 0)
                         return 0;
-                int program = tcx_too ? open_tcx_program(ifindex, direction, instance) : -ENOENT;
+                auto_close int program = tcx_too ? open_tcx_program(ifindex, direction, instance) : -ENOENT;
                 if (program < 0)
                         continue;
                 *ret_id = tcx_program_id(program);
-                close(program);
                 return 0;
         }
         return -ENOENT;
@@ -222,11 +223,10 @@ static int detach_tcx(unsigned ifindex, uint32_t instance)
         int result = 0;
 
         for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
-                int old = open_tcx_program(ifindex, direction, instance);
+                auto_close int old = open_tcx_program(ifindex, direction, instance);
                 if (old < 0)
                         continue;
                 int r = tcx_detach(ifindex, direction, old);
-                close(old);
                 if (r < 0)
                         result = r;
         }

@@ -1,6 +1,8 @@
 /* Wraps the bpf(2) commands for TCX, and recognizes haven's lease filter among the attached programs. */
 #include "net/address/lease_gate/tcx.h"
 
+#include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "net/address/lease_gate/maps.h"
 
@@ -110,7 +112,7 @@ static bool map_belongs_to_instance(uint32_t map_id, uint32_t instance)
         struct bpf_map_info info = {0};
         struct gate_shared shared = {0};
         const uint32_t key = 0;
-        int map = open_bpf_object_by_id(BPF_MAP_GET_FD_BY_ID, map_id);
+        auto_close int map = open_bpf_object_by_id(BPF_MAP_GET_FD_BY_ID, map_id);
 
         if (map < 0)
                 return false;
@@ -121,7 +123,6 @@ static bool map_belongs_to_instance(uint32_t map_id, uint32_t instance)
                 r = info.type == BPF_MAP_TYPE_ARRAY && info.value_size == sizeof(shared) ? 0 : -ENOENT;
         if (r == 0)
                 r = sys_bpf(BPF_MAP_LOOKUP_ELEM, &lookup, sizeof(lookup));
-        close(map);
         return r == 0 && shared.instance == instance;
 }
 
@@ -131,7 +132,7 @@ static bool is_lease_gate_program(int program, uint32_t instance)
         struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
 
         if (get_bpf_object_info(program, &info, sizeof(info)) < 0 ||
-            strncmp(info.name, "haven_gate", 10) != 0)
+            !text_starts_with(info.name, "haven_gate"))
                 return false;
         for (uint32_t i = 0; i < info.nr_map_ids && i < MAPS_MAX; i++)
                 if (map_belongs_to_instance(maps[i], instance))
@@ -142,11 +143,9 @@ static bool is_lease_gate_program(int program, uint32_t instance)
 int tcx_open_lease_filter(const struct tcx_list *list, uint32_t instance)
 {
         for (size_t i = 0; i < list->count; i++) {
-                int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, list->id[i]);
+                auto_close int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, list->id[i]);
                 if (program >= 0 && is_lease_gate_program(program, instance))
-                        return program;
-                if (program >= 0)
-                        close(program);
+                        return take_fd(&program);
         }
         return -ENOENT;
 }
@@ -154,12 +153,11 @@ int tcx_open_lease_filter(const struct tcx_list *list, uint32_t instance)
 bool tcx_is_usable(int program)
 {
         struct tcx_list list;
-        int again = tcx_list_programs(LOOPBACK_IFINDEX, GATE_INGRESS, &list) < 0
-                            ? -1
-                            : open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
+        auto_close int again =
+                tcx_list_programs(LOOPBACK_IFINDEX, GATE_INGRESS, &list) < 0
+                        ? -1
+                        : open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
 
-        if (again >= 0)
-                close(again);
         return again >= 0;
 }
 
@@ -167,7 +165,7 @@ static int clear_map(uint32_t id)
 {
         struct bpf_map_info info = {0};
         struct gate_key key;
-        int map = open_bpf_object_by_id(BPF_MAP_GET_FD_BY_ID, id);
+        auto_close int map = open_bpf_object_by_id(BPF_MAP_GET_FD_BY_ID, id);
 
         if (map < 0)
                 return map;
@@ -177,7 +175,6 @@ static int clear_map(uint32_t id)
         while (r == 0 && info.type == BPF_MAP_TYPE_HASH && info.key_size <= sizeof(key) &&
                (r = sys_bpf(BPF_MAP_GET_NEXT_KEY, &first, sizeof(first))) == 0)
                 r = sys_bpf(BPF_MAP_DELETE_ELEM, &entry, sizeof(entry));
-        close(map);
         return r == -ENOENT ? 0 : r;
 }
 
@@ -185,14 +182,13 @@ int tcx_clear_gate_maps(uint32_t program_id)
 {
         uint32_t maps[MAPS_MAX] = {0};
         struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
-        int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, program_id);
+        auto_close int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, program_id);
 
         if (program < 0)
                 return program;
         int r = get_bpf_object_info(program, &info, sizeof(info));
         for (uint32_t i = 0; r == 0 && i < info.nr_map_ids && i < MAPS_MAX; i++)
                 r = clear_map(maps[i]);
-        close(program);
         return r;
 }
 
@@ -206,12 +202,10 @@ uint32_t tcx_program_id(int program)
 void tcx_program_name(uint32_t id, char name[static TCX_NAME_SIZE])
 {
         struct bpf_prog_info info = {0};
-        int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, id);
+        auto_close int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, id);
 
         if (program >= 0 && get_bpf_object_info(program, &info, sizeof(info)) == 0)
                 text_copy(name, TCX_NAME_SIZE, info.name);
         else
                 text_copy(name, TCX_NAME_SIZE, "unknown");
-        if (program >= 0)
-                close(program);
 }

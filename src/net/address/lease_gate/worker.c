@@ -2,6 +2,7 @@
  * TCX programs. */
 #include "net/address/lease_gate/worker.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "net/address/lease_gate/tcx.h"
 
@@ -200,10 +201,8 @@ static void *worker_thread_main(void *user)
 static void destroy_worker(struct gate_worker *g)
 {
         for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++)
-                if (g->program[direction] >= 0)
-                        close(g->program[direction]);
-        if (g->wake >= 0)
-                close(g->wake);
+                cleanup_close(&g->program[direction]);
+        cleanup_close(&g->wake);
         netlink_close(&g->requests);
         free(atomic_load(&g->next_list));
         free(atomic_load(&g->results));

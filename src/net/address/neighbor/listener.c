@@ -2,6 +2,7 @@
  * to the subscribed addresses. */
 #include "net/address/neighbor/listener.h"
 
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/poll.h"
 #include "net/address/neighbor/socket.h"
@@ -10,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <utlist.h>
 
 /* The packet limit for one loop iteration, so that a packet storm cannot starve other work. */
 #define PACKETS_PER_ITERATION 256
@@ -38,7 +40,7 @@ struct neighbor_listener {
         int multicast_fd[MULTICAST_SOCKETS_MAX];
         size_t multicast_fd_count, joined_group_count;
         /* The subscriptions, hashed by IP address. A packet concerns at most two addresses, so at most two
-         * buckets are searched. */
+         * buckets are searched. uthash does not fit, because it requires unique keys. */
         struct neighbor_subscription *bucket[BUCKET_COUNT];
         /* While a packet is being dispatched, the subscription to be visited next.
          * neighbor_listener_unsubscribe() advances this pointer if it removes that subscription. */
@@ -136,14 +138,9 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 static void close_listener(struct neighbor_listener *listener)
 {
-        struct neighbor_listener **at = listener->all;
-
-        while (*at != listener)
-                at = &(*at)->next;
-        *at = listener->next;
+        LL_DELETE(*listener->all, listener);
         uv_poll_stop(&listener->poll);
-        close(listener->fd);
-        listener->fd = -1;
+        cleanup_close(&listener->fd);
         while (listener->multicast_fd_count > 0)
                 close(listener->multicast_fd[--listener->multicast_fd_count]);
         uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
@@ -161,8 +158,7 @@ static int open_listener(uv_loop_t *loop, struct neighbor_listener **all, unsign
         listener->fd = neighbor_socket_open(family, ifindex);
         int r = listener->fd < 0 ? listener->fd : uv_poll_init(loop, &listener->poll, listener->fd);
         if (r < 0) {
-                if (listener->fd >= 0)
-                        close(listener->fd);
+                cleanup_close(&listener->fd);
                 free(listener);
                 return r;
         }
@@ -241,12 +237,12 @@ void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool earl
         }
 }
 
-void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode attention)
+void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode mode)
 {
         struct neighbor_listener *listener = e->listener;
         bool any = listener->active_count > 0, all = listener->listen_all_count > 0;
 
-        if (e->mode == attention)
+        if (e->mode == mode)
                 return;
         if (e->multicast_fd != -1) {
                 set_multicast_membership(e, e->multicast_fd, IPV6_LEAVE_GROUP);
@@ -255,9 +251,9 @@ void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_l
         }
         listener->active_count -= e->mode != NEIGHBOR_LISTEN_NONE;
         listener->listen_all_count -= e->mode == NEIGHBOR_LISTEN_ALL;
-        e->mode = attention;
-        listener->active_count += attention != NEIGHBOR_LISTEN_NONE;
-        listener->listen_all_count += attention == NEIGHBOR_LISTEN_ALL;
+        e->mode = mode;
+        listener->active_count += mode != NEIGHBOR_LISTEN_NONE;
+        listener->listen_all_count += mode == NEIGHBOR_LISTEN_ALL;
         if (listener->count <= FILTER_ADDRESSES_MAX || any != (listener->active_count > 0) ||
             all != (listener->listen_all_count > 0))
                 update_socket_filter(listener);
@@ -266,12 +262,10 @@ void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_l
 void neighbor_listener_unsubscribe(struct neighbor_subscription *e)
 {
         struct neighbor_listener *listener = e->listener;
-        struct neighbor_subscription **at = hash_bucket(listener, &e->ip);
+        struct neighbor_subscription **bucket = hash_bucket(listener, &e->ip);
 
         neighbor_listener_set_mode(e, NEIGHBOR_LISTEN_NONE);
-        while (*at != e)
-                at = &(*at)->next;
-        *at = e->next;
+        LL_DELETE(*bucket, e);
         if (listener->cursor == e)
                 listener->cursor = e->next;
         listener->count--;

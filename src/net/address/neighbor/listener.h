@@ -32,7 +32,7 @@ struct neighbor_subscription {
 int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
                                 struct neighbor_subscription *e);
 void neighbor_listener_unsubscribe(struct neighbor_subscription *e);
-void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode attention);
+void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode mode);
 /* For IPv6, joins the solicited-node multicast group of the address, so that this node receives the probes of
  * another host that wants the same address (RFC 4862 5.4.2). The membership ends when
  * neighbor_listener_set_mode() changes the subscription's listen mode.

@@ -2,6 +2,7 @@
  * reply. */
 #include "net/address/neighbor/segment.h"
 
+#include "base/cleanup.h"
 #include "net/address/address.h"
 #include "net/address/neighbor/socket.h"
 
@@ -41,8 +42,7 @@ void segment_free_unused(struct network_segment **list)
                         continue;
                 }
                 *list = s->next;
-                if (s->fd >= 0)
-                        close(s->fd);
+                cleanup_close(&s->fd);
                 free(s);
         }
 }

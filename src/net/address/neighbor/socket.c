@@ -1,6 +1,7 @@
 /* Opens the sockets for ARP and neighbor discovery, and decodes the packets that arrive on them. */
 #include "net/address/neighbor/socket.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "net/address/neighbor/ndp.h"
 
@@ -132,8 +133,8 @@ int neighbor_socket_open(sa_family_t family, unsigned ifindex)
 {
         const struct filter_address_set none = {0};
         const int buffer_size = SOCKET_BUFFER_SIZE, flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
-        int fd = family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | flags, 0)
-                                   : socket(AF_INET6, SOCK_RAW | flags, IPPROTO_ICMPV6);
+        auto_close int fd = family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | flags, 0)
+                                              : socket(AF_INET6, SOCK_RAW | flags, IPPROTO_ICMPV6);
 
         if (fd == -1)
                 return -errno;
@@ -141,11 +142,9 @@ int neighbor_socket_open(sa_family_t family, unsigned ifindex)
         int error = socket_filter_attach(fd, family, &none, &none);
         if (error == 0)
                 error = family == AF_INET ? bind_arp(fd, ifindex) : bind_ndp(fd, ifindex);
-        if (error < 0) {
-                close(fd);
+        if (error < 0)
                 return error;
-        }
-        return fd;
+        return take_fd(&fd);
 }
 
 static int receive_arp(int fd, struct neighbor_packet *ret_packet)

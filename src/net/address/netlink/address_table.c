@@ -1,4 +1,5 @@
-/* Implements the address table as an array with chained hash buckets. */
+/* Implements the address table as an array with chained hash buckets. uthash does not fit, because it
+ * requires unique keys, and one address can have several entries. */
 #include "net/address/netlink/address_table.h"
 
 #include <errno.h>

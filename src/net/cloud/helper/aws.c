@@ -1,6 +1,7 @@
 /* AWS: secondary private addresses, Elastic IPs, and routes in the route tables of a VPC. The holder of an
  * address is a network interface (ENI). */
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "net/cloud/helper/http.h"
@@ -132,7 +133,7 @@ static bool find_access_key(struct cloud_job *j)
 
 static enum cloud_result classify_error(long status, const char *code)
 {
-        if (strcmp(code, "RequestLimitExceeded") == 0 || strncmp(code, "Throttling", 10) == 0)
+        if (strcmp(code, "RequestLimitExceeded") == 0 || text_starts_with(code, "Throttling"))
                 return CLOUD_THROTTLED;
         if (status == 200 || strcmp(code, "IncorrectState") == 0 ||
             strcmp(code, "IncorrectInstanceState") == 0)
@@ -171,7 +172,7 @@ static json_t *aws_call(struct cloud_job *j, enum aws_mode mode, const char *act
                 text_format(url, sizeof(url), "%s/", j->account->url);
         else
                 text_format(url, sizeof(url), "https://ec2.%s.amazonaws.com%s/", j->session->region,
-                            strncmp(j->session->region, "cn-", 3) == 0 ? ".cn" : "");
+                            text_starts_with(j->session->region, "cn-") ? ".cn" : "");
         text_format(body, sizeof(body), "Action=%s&Version=" API_VERSION "%s%s", action, parameters,
                     mode == AWS_DRY_RUN ? "&DryRun=true" : "");
         text_format(signature, sizeof(signature), "aws:amz:%s:ec2", j->session->region);

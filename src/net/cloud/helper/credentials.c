@@ -107,7 +107,7 @@ bool credentials_find(const struct credentials *c, const char *name, char value[
 
         for (const char *line = first_line(c); *line; line = next_line(line)) {
                 const char *word = line + strspn(line, " \t");
-                word += strncmp(word, "export ", 7) == 0 ? 7 : 0;
+                word += text_starts_with(word, "export ") ? 7 : 0;
                 if (strncasecmp(word, name, n) != 0 || word[n + strspn(word + n, " \t")] != '=')
                         continue;
                 const char *found = get_line_value(word, &length);

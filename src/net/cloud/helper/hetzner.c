@@ -210,7 +210,7 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
         json_t *entry = get_floating_ip(j);
         if (!entry)
                 return false;
-        bool blocked = json_is_true(json_object_get(entry, "blocked"));
+        bool blocked = json_get_bool(entry, "blocked");
         record_assigned_server(j, format_id_member(entry, "server", server));
         json_decref(entry);
         return !blocked ||

@@ -2,6 +2,7 @@
  * for permission to assign an address, validate IDs and read MAC addresses. */
 #include "net/cloud/helper/job.h"
 
+#include "base/cleanup.h"
 #include "base/redact.h"
 #include "base/text.h"
 
@@ -83,13 +84,10 @@ bool cloud_job_get_mac(struct cloud_job *j, char mac[static CLOUD_MAC_TEXT_SIZE]
         if (!device[0])
                 return cloud_job_fail(j, CLOUD_FAILED, "the network interface of the address does not exist");
         text_copy(request.ifr_name, sizeof(request.ifr_name), device);
-        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-        int error = fd < 0 || ioctl(fd, SIOCGIFHWADDR, &request) < 0 ? errno : 0;
-        if (fd >= 0)
-                close(fd);
-        if (error)
+        auto_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        if (fd < 0 || ioctl(fd, SIOCGIFHWADDR, &request) < 0)
                 return cloud_job_fail(j, CLOUD_FAILED, "cannot read the MAC address of %s: %s", device,
-                                      strerror(error));
+                                      strerror(errno));
         if (request.ifr_hwaddr.sa_family != ARPHRD_ETHER)
                 return cloud_job_fail(
                         j, CLOUD_REFUSED,

@@ -1,5 +1,6 @@
 /* OpenStack: floating IPs of the network service (Neutron), with a token that the identity service (Keystone)
  * issues for an application credential. The holder of an address is a port. */
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/redact.h"
@@ -194,12 +195,11 @@ static const json_t *choose_port(const json_t *ports, const char *device)
         if (json_array_size(ports) <= 1)
                 return json_array_get(ports, 0);
         text_copy(request.ifr_name, sizeof(request.ifr_name), device);
-        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return NULL;
         if (ioctl(fd, SIOCGIFADDR, &request) == 0)
                 (void)ip_from_sockaddr(&request.ifr_addr, &own);
-        close(fd);
         for (size_t i = 0; i < json_array_size(ports); i++) {
                 const char *text = first_ipv4(json_array_get(ports, i));
                 if (text && ip_parse(text, &fixed) == 0 && ip_equal(&fixed, &own))

@@ -5,6 +5,7 @@
  * process asks haven-core to kill that group. */
 #include "base/child/environment.h"
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "net/cloud/helper/job.h"
 
@@ -121,8 +122,7 @@ static bool run_script_action(struct cloud_job *j, const char *action, char outp
                         : await_exit(j, action, assigns, &run) && check_exit_status(j, action, &run);
         read_output(run.fd[1], output);
         for (int i = 0; i < 3; i++)
-                if (run.fd[i] >= 0)
-                        close(run.fd[i]);
+                cleanup_close(&run.fd[i]);
         return ok;
 }
 

@@ -2,6 +2,8 @@
  * ldirectord_parse_value() for each setting. */
 #include "resource/director/ldirectord/parser_internal.h"
 
+#include "base/array.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/director/ldirectord/parse_address.h"
 
@@ -339,15 +341,12 @@ static int parse_execute(struct ldirectord_parser *parser, const char *value)
         if (f->execute_count == LDIRECTORD_EXECUTE_MAX)
                 return ldirectord_set_error(parser, "too many 'execute' lines; the maximum is %d",
                                             LDIRECTORD_EXECUTE_MAX);
-        char **grown = reallocarray(f->execute, f->execute_count + 1, sizeof(*grown));
-        char *name = strdup(value);
-        if (grown)
-                f->execute = grown;
-        if (!grown || !name) {
+        char *name = strdup(value), **slot = name ? ARRAY_APPEND(f->execute, f->execute_count) : NULL;
+        if (!slot) {
                 free(name);
                 return -ENOMEM;
         }
-        grown[f->execute_count++] = name;
+        *slot = name;
         return 0;
 }
 
@@ -358,7 +357,7 @@ static int parse_custom_syntax(struct ldirectord_parser *parser, const struct ld
                 return parse_alert_status(parser, field, value);
         if (strcmp(keyword->name, "smtp") == 0)
                 return parse_smtp(parser, field, value);
-        if (strncmp(keyword->name, "fallback", 8) == 0)
+        if (text_starts_with(keyword->name, "fallback"))
                 return parse_fallback(parser, keyword, value);
         if (strcmp(keyword->name, "execute") == 0)
                 return parse_execute(parser, value);

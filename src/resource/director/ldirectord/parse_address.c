@@ -242,7 +242,7 @@ static int parse_endpoint(const struct ldirectord_address_context *at, const cha
 
         *text += n;
         s->last = s->ip;
-        if (!error && strncmp(*text, "->", 2) == 0) {
+        if (!error && text_starts_with(*text, "->")) {
                 *text += 2;
                 n = host_length(*text, at->family);
                 error = resolve_host(at, *text, n, &s->last);

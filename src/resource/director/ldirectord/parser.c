@@ -159,7 +159,7 @@ static int parse_global_line(struct ldirectord_parser *parser, const char *line)
 
         if (line[strspn(line, " \t\r")] == '\0' || line[strspn(line, " \t")] == '#')
                 return 0;
-        if (strncmp(line, "virtual", 7) == 0) {
+        if (text_starts_with(line, "virtual")) {
                 bool six = line[7] == '6';
                 const char *rest = line + 7 + six + strspn(line + 7 + six, " \t");
                 if (*rest == '=')

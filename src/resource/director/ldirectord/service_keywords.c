@@ -3,6 +3,7 @@
 #include "resource/director/ldirectord/parser_internal.h"
 
 #include "base/array.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -211,7 +212,7 @@ int ldirectord_parse_service_value(struct ldirectord_parser *parser, const struc
         size_t n;
 
         assert(parser->service);
-        if (strncmp(keyword->name, "real", 4) == 0)
+        if (text_starts_with(keyword->name, "real"))
                 return parse_real_server(parser, keyword, value);
         if (strcmp(keyword->name, "checktype") == 0)
                 return parse_checktype(parser, value);

@@ -5,7 +5,9 @@
 #include "resource/director/director_internal.h"
 
 #include "base/file.h"
+#include "base/hash.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/events.h"
@@ -41,7 +43,7 @@ static void init_backend(struct director *d)
 
         name = name ? name + 1 : d->state_prefix;
         snprintf(d->nft.table, sizeof(d->nft.table), "haven.%s",
-                 strncmp(name, "director.", 9) == 0 ? name + 9 : name);
+                 text_starts_with(name, "director.") ? name + 9 : name);
         /* haven-nft is in the same directory as haven-checker. */
         snprintf(d->nft.program, sizeof(d->nft.program), "%.*s%s", end ? (int)(end + 1 - d->checker_path) : 0,
                  d->checker_path, HELPER_PROGRAM);
@@ -62,15 +64,6 @@ static bool load_saved_state(const struct director *d, struct saved_state *ret_k
         return true;
 }
 
-static uint64_t hash_bytes(const char *text, size_t n)
-{
-        uint64_t digest = UINT64_C(0xcbf29ce484222325);
-
-        for (size_t i = 0; i < n; i++)
-                digest = (digest ^ (unsigned char)text[i]) * UINT64_C(0x100000001b3); /* FNV-1a */
-        return digest;
-}
-
 static uint64_t hash_table_contents(const struct lb_table *t)
 {
         char *text = NULL;
@@ -80,7 +73,7 @@ static uint64_t hash_table_contents(const struct lb_table *t)
         if (!to)
                 return 0;
         nft_protocol_write_table(t, to);
-        uint64_t digest = fclose(to) == 0 ? hash_bytes(text, n) : 0;
+        uint64_t digest = fclose(to) == 0 ? hash_bytes(HASH_INITIAL, text, n) : 0;
         free(text);
         return digest;
 }

@@ -2,6 +2,8 @@
 #include "resource/director/nft/digest.h"
 
 #include "base/array.h"
+#include "base/hash.h"
+#include "base/text.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -34,15 +36,7 @@ struct digest_context {
         uint64_t set_name_hash; /* hash of the name of the set whose elements are being read */
 };
 
-/* Continues an FNV-1a hash. Results go through finalize_hash(), the Murmur3 finalizer, before they are
- * summed. */
-static uint64_t hash_bytes(uint64_t digest, const void *bytes, size_t n)
-{
-        for (size_t i = 0; i < n; i++)
-                digest = (digest ^ ((const unsigned char *)bytes)[i]) * UINT64_C(0x100000001b3);
-        return digest;
-}
-
+/* The Murmur3 finalizer, through which hashes go before they are summed. */
 static uint64_t finalize_hash(uint64_t x)
 {
         x = (x ^ x >> 33) * UINT64_C(0xff51afd7ed558ccd);
@@ -92,7 +86,7 @@ static int on_chain_reply(const struct nlmsghdr *message, void *user)
         index_attributes(message, by);
         if (!is_target_table(context, by[NFTA_CHAIN_TABLE]))
                 return MNL_CB_OK;
-        for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
                 digest = hash_attribute(digest, by[counts[i]]);
         context->sum += finalize_hash(digest);
         context->found = true;
@@ -128,7 +122,7 @@ static int on_set_reply(const struct nlmsghdr *message, void *user)
         index_attributes(message, by);
         if (!is_target_table(context, by[NFTA_SET_TABLE]) || !by[NFTA_SET_NAME])
                 return MNL_CB_OK;
-        for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
                 digest = hash_attribute(digest, by[counts[i]]);
         context->sum += finalize_hash(digest);
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)

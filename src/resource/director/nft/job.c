@@ -2,7 +2,9 @@
 #include "resource/director/nft/job.h"
 
 #include "base/child/child.h"
+#include "base/cleanup.h"
 #include "base/handle.h"
+#include "base/memory_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -28,8 +30,7 @@ struct nft_job {
 static void destroy_job(struct nft_job *job)
 {
         loop_timer_free(job->timer);
-        if (job->output_fd != -1)
-                close(job->output_fd);
+        cleanup_close(&job->output_fd);
         free(job);
 }
 
@@ -82,21 +83,6 @@ static void on_timeout(void *user)
                "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed; check whether the machine is overloaded");
 }
 
-/* Creates an in-memory file that contains `bytes`. Unlike a pipe, such a file never blocks the writer.
- * Returns a descriptor or a negative errno. */
-static int create_memory_file(const char *bytes, size_t n)
-{
-        int fd = memfd_create("haven-nft", MFD_CLOEXEC);
-
-        if (fd == -1)
-                return -errno;
-        if (n && (write(fd, bytes, n) != (ssize_t)n || lseek(fd, 0, SEEK_SET) == -1)) {
-                close(fd);
-                return -EIO;
-        }
-        return fd;
-}
-
 static int spawn_helper(struct nft_job *job, uv_loop_t *loop, const char *program, const char *table,
                         const char *word, int input)
 {
@@ -121,21 +107,17 @@ int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum 
                                             [NFT_JOB_READ_DIGEST] = "look",
                                             [NFT_JOB_READ_COUNTERS] = "counts"};
         struct nft_job *job = calloc(1, sizeof(*job));
-        int in = -1, error = job ? 0 : -ENOMEM;
 
         if (!job)
-                return error;
-        *job = (struct nft_job){.output_fd = create_memory_file(NULL, 0), .on_end = on_end, .user = user};
+                return -ENOMEM;
+        *job = (struct nft_job){
+                .output_fd = memory_file_create("haven-nft", NULL, 0), .on_end = on_end, .user = user};
         job->timer = loop_timer_new(loop, on_timeout, job);
-        in = create_memory_file(input, n);
-        if (job->output_fd < 0 || in < 0 || !job->timer)
-                error = -ENOMEM;
-        if (!error)
-                error = spawn_helper(job, loop, program, table, words[what], in);
-        if (in >= 0)
-                close(in);
+        auto_close int in = memory_file_create("haven-nft", input, n);
+        int error = job->output_fd < 0 || in < 0 || !job->timer
+                            ? -ENOMEM
+                            : spawn_helper(job, loop, program, table, words[what], in);
         if (error) {
-                job->output_fd = job->output_fd < 0 ? -1 : job->output_fd;
                 destroy_job(job);
                 return error;
         }

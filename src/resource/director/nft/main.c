@@ -12,6 +12,8 @@
  *
  * On failure, the program prints one line to standard output and exits with status 1. */
 #include "base/array.h"
+#include "base/json.h"
+#include "base/parse.h"
 #include "resource/director/nft/conntrack.h"
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/protocol.h"
@@ -124,7 +126,7 @@ static bool extract_conntrack_flush_list(char *text, struct conntrack_flush_list
 
         for (char *line = text; *line;) {
                 size_t n = strcspn(line, "\n"), whole = n + (line[n] == '\n');
-                if (strncmp(line, CONNTRACK_FLUSH_PREFIX, strlen(CONNTRACK_FLUSH_PREFIX)) != 0) {
+                if (!text_starts_with(line, CONNTRACK_FLUSH_PREFIX)) {
                         memmove(to, line, whole);
                         to += whole;
                 } else {
@@ -183,7 +185,7 @@ static size_t parse_counters(const json_t *all, const char *table, struct nft_se
                         continue;
                 list[count] = (struct nft_server_connections){0};
                 snprintf(list[count].name, sizeof(list[count].name), "%s", name);
-                made[count++] = (unsigned long)json_integer_value(json_object_get(counter, "packets"));
+                made[count++] = (unsigned long)json_get_integer(counter, "packets");
         }
         return count;
 }

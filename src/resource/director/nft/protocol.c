@@ -1,6 +1,8 @@
 /* Serializes a director's table as lines of text for haven-nft, and parses it again. See protocol.h. */
 #include "resource/director/nft/protocol.h"
 
+#include "base/parse.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -68,8 +70,8 @@ int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
                 whole = strcmp(line, NFT_PROTOCOL_END_MARKER "\n") == 0;
                 if (whole)
                         break;
-                error = strncmp(line, "server ", 7) == 0 ? parse_server_line(line, service)
-                                                         : parse_service_line(line, ret_table, &service);
+                error = text_starts_with(line, "server ") ? parse_server_line(line, service)
+                                                          : parse_service_line(line, ret_table, &service);
         }
         if (!error && (!whole || !lb_table_sort(ret_table, &twin)))
                 error = -EBADMSG;

@@ -3,6 +3,7 @@
 #include "resource/engine/exec/action.h"
 
 #include "base/child/child.h"
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/redact.h"
 #include "base/text.h"
@@ -229,8 +230,7 @@ void action_free(struct action *a)
                 return;
         loop_watch_free(a->output_watch);
         loop_timer_free(a->timer);
-        if (a->pipe != -1)
-                close(a->pipe);
+        cleanup_close(&a->pipe);
         if (a->child)
                 child_detach(a->child);
         free(a);

@@ -219,7 +219,6 @@ void resource_cgroup_waiter_free(struct resource_cgroup_waiter *w)
                 return;
         loop_timer_free(w->already_empty_timer);
         loop_watch_free(w->watch);
-        if (w->fd != -1)
-                close(w->fd);
+        cleanup_close(&w->fd);
         free(w);
 }

@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #define RESTART_BACKOFF     span_s(1) /* The delay before each restart in place except the first. */
 #define POLL_INTERVAL       span_ms(50)
@@ -639,10 +640,7 @@ void resource_group_free(struct resource_group *g)
                 return;
         assert(!g->stepping);
         nonlocal_bind_update(g, true);
-        struct resource_group **link = &g->context->groups;
-        while (*link != g)
-                link = &(*link)->next;
-        *link = g->next;
+        LL_DELETE(g->context->groups, g);
         for (size_t i = 0; i < g->count; i++)
                 resource_free(g->resource[i]);
         for (size_t i = 0; i < g->stop_queue_count; i++)

@@ -2,6 +2,7 @@
  * leads to a restart on this node; group.c then runs the steps. */
 #include "resource/engine/group/group_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -193,7 +194,7 @@ static bool starts_with_verb(const char *text)
                                             "stopped ",       "verified ",     "was ", "would "};
 
         for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
-                if (strncmp(text, verbs[i], strlen(verbs[i])) == 0)
+                if (text_starts_with(text, verbs[i]))
                         return true;
         return false;
 }

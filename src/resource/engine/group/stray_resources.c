@@ -17,6 +17,7 @@
  * restart, the note expires unless the new haven-core publishes it again. */
 #include "resource/engine/group/group_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <inttypes.h>
@@ -308,7 +309,7 @@ void group_refresh_stray_note(struct resource_group *g)
                         g->outdated_since[node] = instant_now();
         }
         const char *note = read_stray_note(g, s->self, &outdated);
-        bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
+        bool mount = note && outdated && text_starts_with(note, "stray filesystem ");
         /* A note that this process has not published was left by this node's previous haven-core. That
          * process did not finish probing for resources started outside haven, so repeat the probe. */
         bool probe = note && !g->stray_note_published && !mount;

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 /* The delay before the next run of haven-bgp. It lets all addresses of a group start before the daemon is
  * queried. */
@@ -34,12 +35,8 @@ struct bgp_daemon {
 
 static void daemon_free(struct bgp_daemon *d)
 {
-        struct bgp_daemon **link = &d->context->bgp_daemons;
-
         assert(!d->clients);
-        while (*link != d)
-                link = &(*link)->next;
-        *link = d->next;
+        LL_DELETE(d->context->bgp_daemons, d);
         if (d->action)
                 action_kill(d->action);
         action_free(d->action);
@@ -228,10 +225,7 @@ void bgp_daemon_detach(struct bgp_monitored_address *client)
 
         if (!d)
                 return;
-        struct bgp_monitored_address **link = &d->clients;
-        while (*link != client)
-                link = &(*link)->next;
-        *link = client->next;
+        LL_DELETE(d->clients, client);
         client->daemon = NULL;
         if (client->med || !d->clients)
                 restart_helper(d);

@@ -11,6 +11,7 @@
 #include "base/child/worker.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/problem/problem.h"
 #include "base/problem/types.h"
 #include "base/text.h"
@@ -76,7 +77,7 @@ static bool is_cached_copy_of(const char *path, const char *of_path)
         char line[PATH_SIZE + 4];
 
         (void)file_read_line(path, line, sizeof(line));
-        return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
+        return text_starts_with(line, "# ") && strcmp(line + 2, of_path) == 0;
 }
 
 /* Builds the director's services and real servers from the last valid ldirectord files, which are saved in

@@ -2,6 +2,7 @@
  * `filesystem`. */
 #include "resource/types/filesystem/filesystem.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/handle.h"
 #include "base/parse.h"
@@ -319,8 +320,7 @@ void mount_monitor_free(struct mount_monitor *m)
                 return;
         loop_watch_free(m->watch);
         loop_timer_free(m->debounce_timer);
-        if (m->fd != -1)
-                close(m->fd);
+        cleanup_close(&m->fd);
         free(m);
 }
 

@@ -2,6 +2,7 @@
  * nodes), and serves the queries of haven-crm. */
 #include "resource/types/ocf/crm_tools.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/net/socket.h"
 #include "base/path.h"
@@ -386,8 +387,7 @@ void crm_tools_free(struct crm_tools *t)
                         close_query(&t->queries[i]);
         loop_watch_free(t->listener_watch);
         loop_timer_free(t->poll_timer);
-        if (t->fd != -1)
-                close(t->fd);
+        cleanup_close(&t->fd);
         free(t);
 }
 

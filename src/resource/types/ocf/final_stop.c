@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 struct final_stop {
         struct resource_context *context;
@@ -16,15 +17,6 @@ struct final_stop {
         char name[NAME_SIZE];
 };
 
-static void remove_from_list(struct final_stop *s)
-{
-        struct final_stop **at = &s->context->final_stops;
-
-        while (*at != s)
-                at = &(*at)->next;
-        *at = s->next;
-}
-
 static void on_stop_done(void *user, const struct action_result *result)
 {
         struct final_stop *s = user;
@@ -32,7 +24,7 @@ static void on_stop_done(void *user, const struct action_result *result)
 
         if (result->status != 0)
                 log_warning("ocf %s: stop action %s", s->name, result->text);
-        remove_from_list(s);
+        LL_DELETE(s->context->final_stops, s);
         free(s);
         if (!context->stopping_databases && !context->final_stops && context->on_shutdown_done)
                 context->on_shutdown_done(context->shutdown_user);

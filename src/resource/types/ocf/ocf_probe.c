@@ -2,6 +2,7 @@
 #include "resource/types/ocf/ocf_probe.h"
 
 #include "base/duration.h"
+#include "base/parse.h"
 #include "base/problem/types.h"
 #include "resource/agent/agent.h"
 #include "resource/types/ocf/crm_tools.h"
@@ -40,8 +41,8 @@ static bool is_system_command_missing(const char *output)
         if (!name)
                 return false;
         name += strlen(MISSING_COMMAND_PREFIX);
-        return name[0] != '/' || strncmp(name, "/usr/", 5) == 0 || strncmp(name, "/bin/", 5) == 0 ||
-               strncmp(name, "/sbin/", 6) == 0;
+        return name[0] != '/' || text_starts_with(name, "/usr/") || text_starts_with(name, "/bin/") ||
+               text_starts_with(name, "/sbin/");
 }
 
 void ocf_probe_start_timing(struct ocf_probe *probe)

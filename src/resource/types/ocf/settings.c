@@ -1,4 +1,5 @@
 /* The settings and the descriptor of the resource type `ocf`. See config/resource_type.h. */
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/output/print_internal.h"
 #include "config/resource/ocf.h"
@@ -63,7 +64,7 @@ static void mount_point(const struct config_resource *r, char path[static RESOUR
         if (strcmp(r->ocf.agent, "heartbeat:Filesystem") != 0)
                 return;
         for (char *const *p = r->ocf.parameters; p && *p; p++)
-                if (strncmp(*p, prefix, strlen(prefix)) == 0)
+                if (text_starts_with(*p, prefix))
                         text_copy(path, RESOURCE_PATH_SIZE, *p + strlen(prefix));
 }
 

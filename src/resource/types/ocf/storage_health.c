@@ -2,6 +2,7 @@
  * readiness checks of these resources on standby nodes. */
 #include "resource/types/ocf/storage_health.h"
 
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
@@ -85,7 +86,7 @@ static size_t parse_helper_problems(const char *output, struct helper_problem *l
 
         for (const char *at = output; at && count < capacity;
              at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
-                if (strncmp(at, PROBLEM_LINE_PREFIX, strlen(PROBLEM_LINE_PREFIX)) == 0 &&
+                if (text_starts_with(at, PROBLEM_LINE_PREFIX) &&
                     parse_helper_problem(at + strlen(PROBLEM_LINE_PREFIX), &list[count]))
                         count++;
         return count;

@@ -7,7 +7,9 @@
  *
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
  * come back, and has recovered once it stays up for a while. */
+#include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/parse.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
 #include "base/text.h"
@@ -175,7 +177,7 @@ static bool is_unit_down(const struct systemd_unit_state *state)
 static bool is_unit_stuck(const struct service_resource *s, const struct systemd_unit_state *state)
 {
         return state->frozen && systemd_bus_has_version(s->r.context->bus, 256, 0) &&
-               (is_unit_down(state) || !strncmp(state->sub, "auto-restart", strlen("auto-restart")));
+               (is_unit_down(state) || text_starts_with(state->sub, "auto-restart"));
 }
 
 /* Returns what has happened to a unit that haven has frozen, or NULL if the unit is still frozen. Before
@@ -253,13 +255,6 @@ static void acquire_shutdown_lock(struct service_resource *s)
         s->shutdown_lock_fd = open(path, O_CREAT | O_RDWR | O_CLOEXEC | O_NOFOLLOW, 0600);
         if (s->shutdown_lock_fd >= 0 && flock(s->shutdown_lock_fd, LOCK_EX | LOCK_NB) == 0)
                 systemd_unit_delay_shutdown(s->unit, path);
-}
-
-static void release_shutdown_lock(struct service_resource *s)
-{
-        if (s->shutdown_lock_fd >= 0)
-                close(s->shutdown_lock_fd);
-        s->shutdown_lock_fd = -1;
 }
 
 static void reset_operation_state(struct service_resource *s)
@@ -353,7 +348,7 @@ static void service_resource_stop(struct resource *r)
         struct service_resource *s = as_service_resource(r);
 
         reset_operation_state(s);
-        release_shutdown_lock(s);
+        cleanup_close(&s->shutdown_lock_fd);
         s->frozen = false;
         if (systemd_unit_query_state(s->unit) == -ENXIO)
                 resource_report(r, RESOURCE_EV_STOPPED, "%s", systemd_bus_last_error(r->context->bus));
@@ -394,7 +389,7 @@ static void handle_unit_state_while_frozen(struct service_resource *s, const str
 /* Reports that a stuck unit does not run, and tries the only remedy short of a reboot. */
 static void report_stuck_unit(struct service_resource *s, enum resource_event event)
 {
-        release_shutdown_lock(s);
+        cleanup_close(&s->shutdown_lock_fd);
         systemd_unit_request_unload(s->unit);
         loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
         resource_report(&s->r, event, "%s", "");
@@ -767,7 +762,7 @@ static int service_resource_init(struct resource *r)
 
 static void service_resource_destroy(struct resource *r)
 {
-        release_shutdown_lock(as_service_resource(r));
+        cleanup_close(&as_service_resource(r)->shutdown_lock_fd);
         loop_timer_free(as_service_resource(r)->retry_timer);
         systemd_unit_free(as_service_resource(r)->unit);
         prerequisites_free(as_service_resource(r)->prerequisites);

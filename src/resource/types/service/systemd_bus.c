@@ -19,11 +19,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #define SYSTEMD_BUS_NAME     "org.freedesktop.systemd1"
 #define MANAGER_PATH         "/org/freedesktop/systemd1"
 #define MANAGER_INTERFACE    "org.freedesktop.systemd1.Manager"
-#define UNIT_PATH_PREFIX     "/org/freedesktop/systemd1/unit"
 #define UNIT_INTERFACE       "org.freedesktop.systemd1.Unit"
 #define PROPERTIES_INTERFACE "org.freedesktop.DBus.Properties"
 
@@ -357,11 +357,7 @@ void systemd_unit_free(struct systemd_unit *u)
         }
         if (u->b->next == u)
                 u->b->next = u->next;
-        for (struct systemd_unit **at = &u->b->units; *at; at = &(*at)->next)
-                if (*at == u) {
-                        *at = u->next;
-                        break;
-                }
+        LL_DELETE(u->b->units, u);
         free(u->id);
         free(u->path);
         free(u);
@@ -393,7 +389,7 @@ static enum systemd_error classify_error(const char *name)
         /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
          * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are
          * temporary, unless this machine does not run systemd at all. */
-        if (text_is_listed(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
+        if (text_is_listed(name, away) || text_starts_with(name, SPAWN_ERROR_PREFIX))
                 return libsystemd_has_manager() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
         return text_is_listed(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
 }

@@ -1,6 +1,7 @@
 /* Extracts a unit's command from its D-Bus properties; see org.freedesktop.systemd1(5). */
 #include "resource/types/service/unit_command.h"
 
+#include "base/parse.h"
 #include "base/system/libsystemd.h"
 #include "base/text.h"
 
@@ -55,9 +56,8 @@ static int read_dependencies(struct property_parser *p)
         while ((r = p->lib->sd_bus_message_read(p->m, "s", &unit)) > 0) {
                 const char *type = strrchr(unit, '.');
                 if (type && strcmp(unit, "-.mount") != 0 && strcmp(unit, "tmp.mount") != 0)
-                        p->command->has_preparation |= strcmp(type, ".mount") == 0 ||
-                                                       strcmp(type, ".automount") == 0 ||
-                                                       strcmp(type, ".service") == 0;
+                        p->command->has_preparation |=
+                                TEXT_IS_ONE_OF(type, ".mount", ".automount", ".service");
         }
         return r;
 }

@@ -4,6 +4,8 @@
  * This code runs in haven-checker. A separate process starts the program (runner/command_host.h). This file
  * reads a bounded amount of the program's output and evaluates its exit status. */
 #include "base/array.h"
+#include "base/cleanup.h"
+#include "base/parse.h"
 #include "monitor/check/helpers/sql_probe.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/protocol.h"
@@ -79,8 +81,7 @@ static void probe_free(struct probe *p)
 {
         stream_close(&p->stdout_stream);
         stream_close(&p->stderr_stream);
-        if (p->settings_fd != -1)
-                close(p->settings_fd);
+        cleanup_close(&p->settings_fd);
         uv_poll_stop(&p->status_poll);
         close(p->socket); /* Closing the socket cancels the command if it is still running. */
         uv_close((uv_handle_t *)&p->status_poll, on_closed);
@@ -102,7 +103,7 @@ static bool is_sql_check(const struct probe *p)
 
 static bool output_starts_with(const struct output_stream *s, const char *line)
 {
-        return s->length > 0 && strncmp(s->text, line, strlen(line)) == 0;
+        return s->length > 0 && text_starts_with(s->text, line);
 }
 
 /* Returns true if the database helper has reported that it is connected to the server. The helper prints the
@@ -255,8 +256,7 @@ static void send_sql_settings(struct probe *p)
         if (r.used <= sizeof(r.bytes))
                 (void)!send(p->settings_fd, r.bytes, r.used, MSG_DONTWAIT | MSG_NOSIGNAL);
         explicit_bzero(r.bytes, sizeof(r.bytes));
-        close(p->settings_fd);
-        p->settings_fd = -1;
+        cleanup_close(&p->settings_fd);
         p->stdout_stream.length = 0;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/handle.h"
 #include "base/net/vrf.h"
+#include "base/parse.h"
 #include "monitor/check/types/common/pattern_cache.h"
 
 #include <errno.h>
@@ -371,7 +372,7 @@ static time_t get_certificate_expiry(CURL *easy)
             shown->num_of_certs == 0)
                 return -1;
         for (const struct curl_slist *line = shown->certinfo[0]; line != NULL; line = line->next)
-                if (strncmp(line->data, name, strlen(name)) == 0)
+                if (text_starts_with(line->data, name))
                         return curl_getdate(line->data + strlen(name), NULL);
         return -1;
 }

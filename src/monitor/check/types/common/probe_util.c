@@ -1,6 +1,7 @@
 /* Helper functions that the check types of haven-checker share. They are declared in probe.h. */
 #include "monitor/check/probe.h"
 
+#include "base/cleanup.h"
 #include "base/net/socket.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
@@ -41,19 +42,16 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)
 {
         struct sockaddr_storage to;
         socklen_t size = ip_to_sockaddr(ip, port, &to);
-        int fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), r = 0;
+        auto_close int fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -errno;
-        if (source->family != 0)
-                r = bind_source_address(fd, source);
-        if (r == 0 && connect(fd, (struct sockaddr *)&to, size) == -1 && errno != EINPROGRESS)
-                r = -errno;
-        if (r != 0) {
-                close(fd);
+        int r = source->family != 0 ? bind_source_address(fd, source) : 0;
+        if (r != 0)
                 return r;
-        }
-        return fd;
+        if (connect(fd, (struct sockaddr *)&to, size) == -1 && errno != EINPROGRESS)
+                return -errno;
+        return take_fd(&fd);
 }
 
 int probe_connect_unix(const char *path)

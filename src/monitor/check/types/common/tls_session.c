@@ -1,6 +1,7 @@
 /* Performs TLS handshakes on haven-checker's event loop, and evaluates server certificates. */
 #include "monitor/check/types/common/tls_session.h"
 
+#include "base/cleanup.h"
 #include "base/handle.h"
 
 #include <errno.h>
@@ -223,8 +224,7 @@ int tls_session_start(SSL_CTX *context, const struct probe_context *probe_contex
                 r = uv_poll_init(probe_context->loop, &p->poll, p->fd);
         if (r != 0) {
                 SSL_free(p->ssl);
-                if (p->fd >= 0)
-                        close(p->fd);
+                cleanup_close(&p->fd);
                 free(p);
                 return r;
         }

@@ -1,6 +1,7 @@
 /* UDP requests with retransmission, for the check types of haven-checker. */
 #include "monitor/check/types/common/udp_request.h"
 
+#include "base/cleanup.h"
 #include "base/net/vrf.h"
 
 #include <assert.h>
@@ -110,19 +111,16 @@ static int open_connected_socket(const struct config_check *c)
 {
         struct sockaddr_storage to, from;
         socklen_t size = ip_to_sockaddr(&c->ip, c->port, &to);
-        int fd = socket(c->ip.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(c->ip.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -errno;
         if (vrf_bind(fd, vrf_for_local_address(&c->source)) == -1 ||
             (c->source.family &&
              bind(fd, (struct sockaddr *)&from, ip_to_sockaddr(&c->source, 0, &from)) == -1) ||
-            connect(fd, (struct sockaddr *)&to, size) == -1) {
-                int error = errno;
-                close(fd);
-                return -error;
-        }
-        return fd;
+            connect(fd, (struct sockaddr *)&to, size) == -1)
+                return -errno;
+        return take_fd(&fd);
 }
 
 int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, struct udp_request **ret_question)
@@ -136,8 +134,7 @@ int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, stru
         request->fd = open_connected_socket(setup->check);
         r = request->fd < 0 ? request->fd : uv_poll_init(loop, &request->poll, request->fd);
         if (r != 0) {
-                if (request->fd >= 0)
-                        close(request->fd);
+                cleanup_close(&request->fd);
                 free(request);
                 return r;
         }

@@ -5,12 +5,12 @@
  * verified only if the check asks for it, because a check usually addresses a server by its IP address while
  * the certificate names the site. The response is never decompressed. No compression is requested, and a body
  * that is compressed anyway is used as it is. */
+#include "base/compat/curl_compat.h"
+#include "base/parse.h"
+#include "monitor/check/probe.h"
 #include "monitor/check/types/common/curl_loop.h"
 #include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/http/evaluate.h"
-
-#include "base/compat/curl_compat.h"
-#include "monitor/check/probe.h"
 
 #include <errno.h>
 #include <openssl/evp.h>
@@ -202,8 +202,8 @@ static long choose_http_version(const struct check_http *check)
 {
         if (check->version == HTTP_VERSION_1_1)
                 return CURL_HTTP_VERSION_1_1;
-        return strncmp(check->url, "https:", 6) == 0 ? CURL_HTTP_VERSION_2TLS
-                                                     : CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE;
+        return text_starts_with(check->url, "https:") ? CURL_HTTP_VERSION_2TLS
+                                                      : CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE;
 }
 
 static void set_curl_options(struct probe *p)
