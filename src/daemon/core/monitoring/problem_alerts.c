@@ -85,11 +85,13 @@ static void log_problem_event(struct monitoring *mon, const struct problem *p, e
  * can then omit the location that problem_format_subject() would add. */
 static bool cause_includes_location(const struct problem *p)
 {
-        const char *subject = get_problem_subject(p), *name = strchr(p->object, ' ');
-        size_t n = strlen(subject);
-
-        return name && strcmp(name + 1, subject) == 0 && strncmp(p->cause, subject, n) == 0 &&
-               p->cause[n] == ' ' && strstr(p->cause, p->node);
+        if (text_starts_with(p->object, "group "))
+                return text_has_word("group-failed group-blocked group-not-running failure-recorded",
+                                     p->code);
+        return text_starts_with(p->object, "node ") &&
+               text_has_word(
+                       "node-offline node-detached node-paused-repeatedly state-unwritable report-missing maintenance gateway-unreachable",
+                       p->code);
 }
 
 /* Logs an event and raises alerts for a confirmed problem. `cause` is the problem that explains it, or NULL.

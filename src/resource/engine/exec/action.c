@@ -107,6 +107,7 @@ static void finish_action(struct action *a, int status)
                 child_status_phrase(status, how);
         text_format(text, sizeof(text), "%s%s%s", how, shown[0] ? ": " : "", shown);
         result.text = text;
+        result.output_tail = shown;
         a->on_done(a->user, &result);
         action_free(a);
 }

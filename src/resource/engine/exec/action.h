@@ -28,7 +28,8 @@ struct action_result {
         /* Standard output and error: the first 4 KiB, and up to 4 KiB from the end. Valid only during the
          * callback. */
         const char *output;
-        const char *text; /* A one-line message with the exit status and the end of the output. */
+        const char *text;        /* A one-line message with the exit status and the end of the output. */
+        const char *output_tail; /* That end alone, or "". May be NULL if `status` is -1. */
 };
 
 bool action_succeeded(const struct action_result *result);

@@ -198,14 +198,12 @@ void program_run_start(struct program_resource *p)
  * which haven ended the action is not the cause. */
 static void report_start_timeout(struct program_resource *p, const struct action_result *result)
 {
-        const char *output = strstr(result->text, ": ");
-
         if (result->status == -1)
                 resource_report(&p->r, RESOURCE_EV_START_FAILED, "the start timed out, and the program %s",
                                 result->text);
-        else if (output)
+        else if (result->output_tail[0])
                 resource_report(&p->r, RESOURCE_EV_START_FAILED,
-                                "the start timed out. Its last output was \"%s\"", output + 2);
+                                "the start timed out. Its last output was \"%s\"", result->output_tail);
         else
                 resource_report(&p->r, RESOURCE_EV_START_FAILED, "the start timed out");
 }
