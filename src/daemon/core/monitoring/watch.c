@@ -134,10 +134,9 @@ static void on_notification(void *user, const struct watch_notification *n)
         switch ((enum alert_event)n->event) {
         case ALERT_FAILING: text_format(text, sizeof(text), "for %s: %s", lasted, t->text); break;
         case ALERT_FLAPPING:
-                text_format(
-                        text, sizeof(text),
-                        "flapping (changing state repeatedly); no further alerts until the state is stable; last result: %s",
-                        t->text);
+                text_format(text, sizeof(text),
+                            "flapping; no further alerts until the state is stable; last result: %s",
+                            t->text);
                 break;
         case ALERT_ACKNOWLEDGED:
                 m = watches_find_suppression(mon->watches, t, SUPPRESSION_ACKNOWLEDGED, time.now);

@@ -216,9 +216,7 @@ void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
                 return;
         uint32_t before = alert_state_sequence(mon->alert_state);
         if (alert_state_merge_update(mon->alert_state, node, bytes, n, on_alert_state_record, mon) < 0)
-                log_debug(
-                        "watch: received invalid alert state (check failures and acknowledgments) from node %s",
-                        core->config->node[node].name);
+                log_debug("watch: received invalid alert state from node %s", core->config->node[node].name);
         if (alert_state_sequence(mon->alert_state) != before)
                 monitoring_schedule_save(mon);
 }

@@ -186,7 +186,7 @@ static void raise_quorum_problems(const struct core *core, int online, const str
         } else {
                 struct problem *p = problem_raise(
                         &own, &problem_no_quorum,
-                        "%s cannot run groups, because the cluster leader has not renewed that node's lease (its time-limited permission to run groups)",
+                        "%s cannot run groups, because the cluster leader has not renewed that node's lease",
                         self);
                 p->severity = SEVERITY_REDUNDANCY_LOST;
                 problem_set_remedy(

@@ -123,7 +123,7 @@ void core_arbiter_send_request(struct core *core)
         else if (has_no_carrier_on_any_interface(core))
                 deliver_weak_arbiter_vote(
                         core, false, instant_now(),
-                        "no interface of this node has a carrier (link signal), so this node considers itself isolated");
+                        "no interface of this node has a carrier, so this node considers itself isolated");
         else if (core->config->arbiter.type == ARBITER_PING)
                 send_arbiter_pings(core);
         else

@@ -228,8 +228,7 @@ static void evaluate_last_trap(const struct trap_state *t, instant now, struct p
                                   duration_format(c->within, text));
         } else if (!t->received) {
                 result->reason = REASON_PENDING;
-                probe_set_message(result,
-                                  "no trap (status report from an external program) has been received yet");
+                probe_set_message(result, "no trap has been received yet");
         } else if (t->status == 0 || (c->duration.us > 0 && age.us > c->duration.us)) {
                 result->reason = REASON_OK;
                 probe_set_message(

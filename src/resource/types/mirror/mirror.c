@@ -90,10 +90,8 @@ static void raise_receiver_problems(const struct mirror_resource *m, const struc
                 if (!mirror_is_receiver_connected(&m->status, *name))
                         n += text_format(names + n, sizeof(names) - n, "%s%s", n ? ", " : "", *name);
         if (n > 0)
-                problem_raise(
-                        to, &problem_mirror_receiver_disconnected,
-                        "these receivers (hosts outside the cluster that get a copy of the files) are not connected: %s",
-                        names);
+                problem_raise(to, &problem_mirror_receiver_disconnected,
+                              "these receivers are not connected: %s", names);
 }
 
 static void raise_divergence(const struct mirror_resource *m, const struct problem_sink *to)
