@@ -27,15 +27,15 @@ struct worker_setup {
 
 /* Starts the worker thread. Returns 0 or a negative errno. */
 int worker_new(const struct worker_setup *setup, struct worker_thread **ret_worker);
-/* Waits for the work in progress, terminates the thread and frees `b`, which may be NULL. The event loop must
+/* Waits for the work in progress, terminates the thread and frees `worker`, which may be NULL. The event loop must
  * run once more to release a handle. Returns false if a request was outstanding; that request might not have
  * been carried out. */
-bool worker_free(struct worker_thread *b);
+bool worker_free(struct worker_thread *worker);
 /* Abandons the worker without waiting, because the work in progress might hang. `on_done` is not called
  * again. As soon as the thread no longer uses the `user` pointer of the setup, `release` is called with that
  * pointer in the event loop. */
-void worker_abandon(struct worker_thread *b, void (*release)(void *user));
+void worker_abandon(struct worker_thread *worker, void (*release)(void *user));
 
-bool worker_is_busy(const struct worker_thread *b);
+bool worker_is_busy(const struct worker_thread *worker);
 /* Requests one run of the work function. Must not be called while worker_is_busy() is true. */
-void worker_request_run(struct worker_thread *b);
+void worker_request_run(struct worker_thread *worker);

@@ -23,31 +23,31 @@ struct problem_exchange {
 
 struct problem_exchange *problem_exchange_new(uint32_t instance)
 {
-        struct problem_exchange *x = calloc(1, sizeof(*x));
+        struct problem_exchange *exchange = calloc(1, sizeof(*exchange));
 
-        if (x)
-                x->transfer = transfer_new(instance);
-        if (x && x->transfer)
-                return x;
-        free(x);
+        if (exchange)
+                exchange->transfer = transfer_new(instance);
+        if (exchange && exchange->transfer)
+                return exchange;
+        free(exchange);
         return NULL;
 }
 
-void problem_exchange_reset_peer(struct problem_exchange *x, int peer)
+void problem_exchange_reset_peer(struct problem_exchange *exchange, int peer)
 {
-        transfer_reset_peer(x->transfer, peer);
-        problem_list_free(&x->peer[peer].report);
+        transfer_reset_peer(exchange->transfer, peer);
+        problem_list_free(&exchange->peer[peer].report);
 }
 
-void problem_exchange_free(struct problem_exchange *x)
+void problem_exchange_free(struct problem_exchange *exchange)
 {
-        if (!x)
+        if (!exchange)
                 return;
         for (int i = 0; i < PROBLEM_PEERS_MAX; i++)
-                problem_exchange_reset_peer(x, i);
-        problem_list_free(&x->report);
-        transfer_free(x->transfer);
-        free(x);
+                problem_exchange_reset_peer(exchange, i);
+        problem_list_free(&exchange->report);
+        transfer_free(exchange->transfer);
+        free(exchange);
 }
 
 enum report_difference { REPORTS_EQUAL, TEXTS_DIFFER, PROBLEMS_DIFFER };
@@ -71,19 +71,20 @@ static enum report_difference compare_reports(const struct problem_list *before,
         return result;
 }
 
-static bool should_send_new_report(const struct problem_exchange *x, const struct problem_list *report,
+static bool should_send_new_report(const struct problem_exchange *exchange, const struct problem_list *report,
                                    instant now)
 {
-        if (!x->published)
+        if (!exchange->published)
                 return true;
-        enum report_difference difference = compare_reports(&x->report, report);
-        if (difference == REPORTS_EQUAL || transfer_is_pending(x->transfer, now))
+        enum report_difference difference = compare_reports(&exchange->report, report);
+        if (difference == REPORTS_EQUAL || transfer_is_pending(exchange->transfer, now))
                 return false;
         return difference == PROBLEMS_DIFFER ||
-               instant_reached(now, instant_add(x->published_at, TEXT_UPDATE_INTERVAL));
+               instant_reached(now, instant_add(exchange->published_at, TEXT_UPDATE_INTERVAL));
 }
 
-int problem_exchange_publish(struct problem_exchange *x, const struct problem_list *report, instant now)
+int problem_exchange_publish(struct problem_exchange *exchange, const struct problem_list *report,
+                             instant now)
 {
         struct problem_list copy = {0};
         uint8_t *bytes = NULL;
@@ -91,7 +92,7 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
         int error = 0;
 
         assert(report->count <= PROBLEM_REPORT_ENTRIES_MAX);
-        if (!should_send_new_report(x, report, now))
+        if (!should_send_new_report(exchange, report, now))
                 return 0;
         for (size_t i = 0; !error && i < report->count; i++)
                 error = problem_list_append(&copy, &report->item[i]);
@@ -101,36 +102,38 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
                 problem_list_free(&copy);
                 return error;
         }
-        problem_list_free(&x->report);
-        x->report = copy;
-        x->published = true;
-        x->published_at = now;
-        transfer_publish(x->transfer, bytes, size, now);
+        problem_list_free(&exchange->report);
+        exchange->report = copy;
+        exchange->published = true;
+        exchange->published_at = now;
+        transfer_publish(exchange->transfer, bytes, size, now);
         return 0;
 }
 
-bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct writer *w)
+bool problem_exchange_write(struct problem_exchange *exchange, int peer, instant now, struct writer *w)
 {
-        return transfer_write(x->transfer, peer, now, w);
+        return transfer_write(exchange->transfer, peer, now, w);
 }
 
-bool problem_exchange_read(struct problem_exchange *x, int peer, instant now, struct reader *r)
+bool problem_exchange_read(struct problem_exchange *exchange, int peer, instant now, struct reader *r)
 {
         size_t size;
 
-        if (!transfer_read(x->transfer, peer, now, r))
+        if (!transfer_read(exchange->transfer, peer, now, r))
                 return false;
-        const uint8_t *bytes = transfer_peer_report(x->transfer, peer, now, span_s(1), &size);
-        x->peer[peer].is_valid = bytes && problem_list_decode(&x->peer[peer].report, bytes, size) == 0;
+        const uint8_t *bytes = transfer_peer_report(exchange->transfer, peer, now, span_s(1), &size);
+        exchange->peer[peer].is_valid =
+                bytes && problem_list_decode(&exchange->peer[peer].report, bytes, size) == 0;
         return true;
 }
 
-const struct problem_list *problem_exchange_peer_report(const struct problem_exchange *x, int peer,
+const struct problem_list *problem_exchange_peer_report(const struct problem_exchange *exchange, int peer,
                                                         instant now, span max_age)
 {
         size_t size;
 
-        return x->peer[peer].is_valid && transfer_peer_report(x->transfer, peer, now, max_age, &size)
-                       ? &x->peer[peer].report
+        return exchange->peer[peer].is_valid &&
+                               transfer_peer_report(exchange->transfer, peer, now, max_age, &size)
+                       ? &exchange->peer[peer].report
                        : NULL;
 }

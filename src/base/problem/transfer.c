@@ -54,92 +54,94 @@ struct transfer {
 
 struct transfer *transfer_new(uint32_t instance)
 {
-        struct transfer *x = calloc(1, sizeof(*x));
+        struct transfer *transfer = calloc(1, sizeof(*transfer));
 
-        if (x)
-                x->version = (uint64_t)instance << 32;
-        return x;
+        if (transfer)
+                transfer->version = (uint64_t)instance << 32;
+        return transfer;
 }
 
-void transfer_reset_peer(struct transfer *x, int peer)
+void transfer_reset_peer(struct transfer *transfer, int peer)
 {
         assert(peer >= 0 && peer < TRANSFER_PEERS_MAX);
-        struct peer *p = &x->peer[peer];
+        struct peer *p = &transfer->peer[peer];
 
         free(p->incoming);
         free(p->report);
         *p = (struct peer){0};
 }
 
-void transfer_free(struct transfer *x)
+void transfer_free(struct transfer *transfer)
 {
-        if (!x)
+        if (!transfer)
                 return;
         for (int i = 0; i < TRANSFER_PEERS_MAX; i++)
-                transfer_reset_peer(x, i);
-        free(x->bytes);
-        free(x);
+                transfer_reset_peer(transfer, i);
+        free(transfer->bytes);
+        free(transfer);
 }
 
-static bool has_peer_acked_report(const struct transfer *x, const struct peer *p)
+static bool has_peer_acked_report(const struct transfer *transfer, const struct peer *p)
 {
-        return p->acked.version == x->version && p->acked.bytes >= x->size;
+        return p->acked.version == transfer->version && p->acked.bytes >= transfer->size;
 }
 
-bool transfer_is_pending(const struct transfer *x, instant now)
+bool transfer_is_pending(const struct transfer *transfer, instant now)
 {
         for (int i = 0; i < TRANSFER_PEERS_MAX; i++)
-                if (x->peer[i].has_responded && !has_peer_acked_report(x, &x->peer[i]))
-                        return instant_before(now, instant_add(x->published_at, DELIVERY_TIMEOUT));
+                if (transfer->peer[i].has_responded && !has_peer_acked_report(transfer, &transfer->peer[i]))
+                        return instant_before(now, instant_add(transfer->published_at, DELIVERY_TIMEOUT));
         return false;
 }
 
-void transfer_publish(struct transfer *x, uint8_t *bytes, size_t size, instant now)
+void transfer_publish(struct transfer *transfer, uint8_t *bytes, size_t size, instant now)
 {
         assert(size <= TRANSFER_BYTES_MAX);
-        free(x->bytes);
-        x->bytes = bytes;
-        x->size = size;
-        x->version++;
-        x->published = true;
-        x->published_at = now;
+        free(transfer->bytes);
+        transfer->bytes = bytes;
+        transfer->size = size;
+        transfer->version++;
+        transfer->published = true;
+        transfer->published_at = now;
 }
 
 /* Returns whether the next heartbeat to the peer should carry the report fragment that begins at `offset`. If
  * so, records the fragment as sent. */
-static bool schedule_fragment(const struct transfer *x, struct peer *p, uint32_t offset)
+static bool schedule_fragment(const struct transfer *transfer, struct peer *p, uint32_t offset)
 {
-        if (!p->has_responded || has_peer_acked_report(x, p))
+        if (!p->has_responded || has_peer_acked_report(transfer, p))
                 return false;
-        if (p->sent.version == x->version && p->sent.bytes == offset &&
+        if (p->sent.version == transfer->version && p->sent.bytes == offset &&
             ++p->skipped < RETRANSMIT_EVERY_N_HEARTBEATS)
                 return false;
-        p->sent = (struct report_position){x->version, offset};
+        p->sent = (struct report_position){transfer->version, offset};
         p->skipped = 0;
         return true;
 }
 
-bool transfer_write(struct transfer *x, int peer, instant now, struct writer *w)
+bool transfer_write(struct transfer *transfer, int peer, instant now, struct writer *w)
 {
-        struct peer *p = &x->peer[peer];
-        uint32_t offset = p->acked.version == x->version && p->acked.bytes < x->size ? p->acked.bytes : 0;
+        struct peer *p = &transfer->peer[peer];
+        uint32_t offset =
+                p->acked.version == transfer->version && p->acked.bytes < transfer->size ? p->acked.bytes : 0;
 
-        if (!x->published)
+        if (!transfer->published)
                 return false;
-        bool piece = schedule_fragment(x, p, offset);
+        bool piece = schedule_fragment(transfer, p, offset);
         if (!piece && !p->ack_due &&
             instant_before(now, instant_add(p->written_at, p->has_responded ? REPORT_KEEPALIVE_INTERVAL
                                                                             : ANNOUNCE_INTERVAL)))
                 return false;
         writer_put_u8(w, piece || !p->has_responded ? FLAG_ACK_REQUESTED : 0);
-        writer_put_u64(w, x->version);
-        writer_put_u32(w, (uint32_t)x->size);
+        writer_put_u64(w, transfer->version);
+        writer_put_u32(w, (uint32_t)transfer->size);
         writer_put_u64(w, p->received.version);
         writer_put_u32(w, p->received.bytes);
         writer_put_u32(w, offset);
         if (piece)
-                writer_put_bytes(w, x->bytes + offset,
-                                 x->size - offset < FRAGMENT_SIZE_MAX ? x->size - offset : FRAGMENT_SIZE_MAX);
+                writer_put_bytes(w, transfer->bytes + offset,
+                                 transfer->size - offset < FRAGMENT_SIZE_MAX ? transfer->size - offset
+                                                                             : FRAGMENT_SIZE_MAX);
         p->ack_due = false;
         p->written_at = now;
         return true;
@@ -182,9 +184,9 @@ static bool receive_fragment(struct peer *p, uint32_t offset, struct reader *r)
         return true;
 }
 
-bool transfer_read(struct transfer *x, int peer, instant now, struct reader *r)
+bool transfer_read(struct transfer *transfer, int peer, instant now, struct reader *r)
 {
-        struct peer *p = &x->peer[peer];
+        struct peer *p = &transfer->peer[peer];
         uint8_t flags = reader_get_u8(r);
         uint64_t version = reader_get_u64(r);
         uint32_t size = reader_get_u32(r);
@@ -206,10 +208,10 @@ bool transfer_read(struct transfer *x, int peer, instant now, struct reader *r)
         return completed;
 }
 
-const uint8_t *transfer_peer_report(const struct transfer *x, int peer, instant now, span max_age,
+const uint8_t *transfer_peer_report(const struct transfer *transfer, int peer, instant now, span max_age,
                                     size_t *ret_size)
 {
-        const struct peer *p = &x->peer[peer];
+        const struct peer *p = &transfer->peer[peer];
 
         *ret_size = p->report_size;
         return p->has_report && instant_before(now, instant_add(p->confirmed_at, max_age)) ? p->report : NULL;

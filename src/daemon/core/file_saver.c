@@ -69,7 +69,7 @@ static void on_write_done(void *user)
 }
 
 int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *bytes, void *user,
-                   struct file_saver **ret_keeper)
+                   struct file_saver **ret_saver)
 {
         struct file_saver *saver = calloc(1, sizeof(*saver));
         int error;
@@ -90,7 +90,7 @@ int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *byte
                 free(saver);
                 return error;
         }
-        *ret_keeper = saver;
+        *ret_saver = saver;
         return 0;
 }
 

@@ -14,7 +14,7 @@ typedef int file_saver_encode_fn(void *user, uint8_t **ret_bytes, size_t *ret_n)
 /* Creates a file_saver, which rewrites `path` in a worker thread after each file_saver_mark_dirty(). The
  * callback `bytes` supplies the contents. Returns 0 or a negative errno. */
 int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *bytes, void *user,
-                   struct file_saver **ret_keeper);
+                   struct file_saver **ret_saver);
 /* Reports that the data has changed. The file is written immediately, or after the write that is in
  * progress. */
 void file_saver_mark_dirty(struct file_saver *saver);

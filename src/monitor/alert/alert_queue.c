@@ -686,7 +686,8 @@ void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role)
 /* --- Creation, reload and destruction --- */
 
 int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
-                    const char *program, const struct alert_queue_hooks *hooks, struct alert_queue **ret_desk)
+                    const char *program, const struct alert_queue_hooks *hooks,
+                    struct alert_queue **ret_queue)
 {
         struct alert_queue *queue = calloc(1, sizeof(*queue));
 
@@ -705,7 +706,7 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
         alert_queue_reload(queue, config, self);
         uv_timer_init(loop, queue->timer);
         queue->timer->data = queue;
-        *ret_desk = queue;
+        *ret_queue = queue;
         return 0;
 }
 
@@ -855,18 +856,18 @@ static unsigned count_recently_dropped(const struct alert_destination *dest, ins
                        : dest->dropped;
 }
 
-static void append_status_error(struct alert_queue_status *v, const char *alert, const char *text)
+static void append_status_error(struct alert_queue_status *status, const char *alert, const char *text)
 {
-        size_t n = strlen(v->delivery_problem);
+        size_t n = strlen(status->delivery_problem);
 
-        if (n + 1 < sizeof(v->delivery_problem))
-                text_format(v->delivery_problem + n, sizeof(v->delivery_problem) - n, "%salert %s: %s",
-                            n > 0 ? "; " : "", alert, text);
+        if (n + 1 < sizeof(status->delivery_problem))
+                text_format(status->delivery_problem + n, sizeof(status->delivery_problem) - n,
+                            "%salert %s: %s", n > 0 ? "; " : "", alert, text);
 }
 
-/* Adds a message to the status `v` if the rate limit is delaying the alert's notifications. */
+/* Adds a message to the status `status` if the rate limit is delaying the alert's notifications. */
 static void append_rate_limit_status(const struct alert_queue *queue, const struct config_alert *a,
-                                     bool changed, struct alert_queue_status *v)
+                                     bool changed, struct alert_queue_status *status)
 {
         span wait = alert_queue_rate_limit_delay(queue, a, changed);
         time_t next = (time_t)((instant_wall_clock_us() + wait.us) / 1000000);
@@ -879,25 +880,25 @@ static void append_rate_limit_status(const struct alert_queue *queue, const stru
         snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
                  a->most, duration_format(a->most_window, window), changed ? " for informational alerts" : "",
                  at);
-        append_status_error(v, a->name, text);
+        append_status_error(status, a->name, text);
 }
 
-void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_view)
+void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_status)
 {
-        struct alert_queue_status *v = ret_view;
+        struct alert_queue_status *status = ret_status;
         struct queue_summary q;
 
         summarize_queue(queue, &q);
-        *v = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
+        *status = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
         for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
-                v->dropped += count_recently_dropped(dest, instant_now());
+                status->dropped += count_recently_dropped(dest, instant_now());
                 if (is_delivery_failing(dest))
-                        append_status_error(v, dest->name, dest->last_error);
+                        append_status_error(status, dest->name, dest->last_error);
         }
         for (size_t i = 0; i < queue->config->alert_count; i++)
                 if (q.pending_flags[i] != 0)
                         append_rate_limit_status(queue, &queue->config->alert[i],
-                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, v);
+                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, status);
 }
 
 /* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed

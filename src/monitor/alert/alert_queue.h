@@ -45,7 +45,7 @@ struct alert_queue_hooks {
  * absolute path of haven-alert. Returns 0 or a negative errno. */
 int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
                     const char *program, const struct alert_queue_hooks *hooks,
-                    struct alert_queue **ret_desk);
+                    struct alert_queue **ret_queue);
 /* Frees the queue and aborts the deliveries in progress. Their notifications stay in the replicated alert
  * state, so they are delivered later by a newly created queue or by another node. The event loop must run
  * once more to close the timers. */
@@ -78,7 +78,7 @@ struct alert_queue_status {
         unsigned dropped;
         char delivery_problem[320]; /* Why deliveries are failing or delayed ("alert mail: ..."), or empty. */
 };
-void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_view);
+void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_status);
 /* Reports problems to `to` if notifications cannot be delivered, were dropped recently, or are delayed by the
  * rate limit. */
 void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to);

@@ -26,7 +26,7 @@ size_t delivery_history_encode(const struct delivery_history *history,
         return (size_t)(w.at - bytes);
 }
 
-int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_sent)
+int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_history)
 {
         struct delivery_history s = {0};
         struct reader r;
@@ -44,7 +44,7 @@ int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_hist
         }
         if (r.failed)
                 return -EBADMSG;
-        *ret_sent = s;
+        *ret_history = s;
         return 0;
 }
 

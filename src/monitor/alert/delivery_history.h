@@ -27,7 +27,7 @@ struct delivery_history {
 size_t delivery_history_encode(const struct delivery_history *history,
                                uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX]);
 /* Decodes the output of delivery_history_encode(). Returns 0, or -EBADMSG if the record is invalid. */
-int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_sent);
+int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_history);
 
 /* Records a message that was sent at `wall_us`, and discards the entries that are older than `window`. */
 void delivery_history_add(struct delivery_history *history, int64_t wall_us, span window);

@@ -21,14 +21,14 @@ struct check_map_bucket {
 };
 
 /* Returns the index of the first entry whose ID is not below `id`. */
-static size_t bucket_lower_bound(const struct check_map_bucket *s, uint32_t id)
+static size_t bucket_lower_bound(const struct check_map_bucket *bucket, uint32_t id)
 {
-        size_t low = 0, high = s->count;
+        size_t low = 0, high = bucket->count;
 
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
 
-                if (s->entry[middle].id < id)
+                if (bucket->entry[middle].id < id)
                         low = middle + 1;
                 else
                         high = middle;
@@ -38,14 +38,14 @@ static size_t bucket_lower_bound(const struct check_map_bucket *s, uint32_t id)
 
 void *check_map_find(const struct check_map *map, uint32_t id)
 {
-        const struct check_map_bucket *s;
+        const struct check_map_bucket *bucket;
         size_t i;
 
         if (map->bucket == NULL)
                 return NULL;
-        s = &map->bucket[id >> BUCKET_SHIFT];
-        i = bucket_lower_bound(s, id);
-        return i < s->count && s->entry[i].id == id ? s->entry[i].object : NULL;
+        bucket = &map->bucket[id >> BUCKET_SHIFT];
+        i = bucket_lower_bound(bucket, id);
+        return i < bucket->count && bucket->entry[i].id == id ? bucket->entry[i].object : NULL;
 }
 
 void *check_map_next(const struct check_map *map, uint32_t *id)
@@ -53,32 +53,32 @@ void *check_map_next(const struct check_map *map, uint32_t *id)
         if (map->bucket == NULL)
                 return NULL;
         for (size_t n = *id >> BUCKET_SHIFT; n < CHECK_MAP_BUCKETS; n++) {
-                const struct check_map_bucket *s = &map->bucket[n];
-                size_t i = bucket_lower_bound(s, *id);
+                const struct check_map_bucket *bucket = &map->bucket[n];
+                size_t i = bucket_lower_bound(bucket, *id);
 
-                if (i == s->count)
+                if (i == bucket->count)
                         continue;
-                *id = s->entry[i].id;
-                return s->entry[i].object;
+                *id = bucket->entry[i].id;
+                return bucket->entry[i].object;
         }
         return NULL;
 }
 
-static int grow_bucket(struct check_map_bucket *s)
+static int grow_bucket(struct check_map_bucket *bucket)
 {
-        uint32_t capacity = s->capacity == 0 ? 8 : s->capacity * 2;
-        struct check_map_entry *entry = reallocarray(s->entry, capacity, sizeof(*entry));
+        uint32_t capacity = bucket->capacity == 0 ? 8 : bucket->capacity * 2;
+        struct check_map_entry *entry = reallocarray(bucket->entry, capacity, sizeof(*entry));
 
         if (entry == NULL)
                 return -ENOMEM;
-        s->entry = entry;
-        s->capacity = capacity;
+        bucket->entry = entry;
+        bucket->capacity = capacity;
         return 0;
 }
 
 int check_map_put(struct check_map *map, uint32_t id, void *object)
 {
-        struct check_map_bucket *s;
+        struct check_map_bucket *bucket;
         size_t i;
 
         assert(id != UINT32_MAX);
@@ -88,34 +88,34 @@ int check_map_put(struct check_map *map, uint32_t id, void *object)
                 map->bucket = calloc(CHECK_MAP_BUCKETS, sizeof(*map->bucket));
         if (map->bucket == NULL)
                 return -ENOMEM;
-        s = &map->bucket[id >> BUCKET_SHIFT];
-        if (s->count == s->capacity && grow_bucket(s) != 0)
+        bucket = &map->bucket[id >> BUCKET_SHIFT];
+        if (bucket->count == bucket->capacity && grow_bucket(bucket) != 0)
                 return -ENOMEM;
-        i = bucket_lower_bound(s, id);
-        assert(i == s->count || s->entry[i].id != id);
-        memmove(s->entry + i + 1, s->entry + i, (s->count - i) * sizeof(*s->entry));
-        s->entry[i] = (struct check_map_entry){.id = id, .object = object};
-        s->count++;
+        i = bucket_lower_bound(bucket, id);
+        assert(i == bucket->count || bucket->entry[i].id != id);
+        memmove(bucket->entry + i + 1, bucket->entry + i, (bucket->count - i) * sizeof(*bucket->entry));
+        bucket->entry[i] = (struct check_map_entry){.id = id, .object = object};
+        bucket->count++;
         map->count++;
         return 0;
 }
 
 void *check_map_remove(struct check_map *map, uint32_t id)
 {
-        struct check_map_bucket *s;
+        struct check_map_bucket *bucket;
         void *object;
         size_t i;
 
         if (map->bucket == NULL)
                 return NULL;
-        s = &map->bucket[id >> BUCKET_SHIFT];
-        i = bucket_lower_bound(s, id);
-        if (i == s->count || s->entry[i].id != id)
+        bucket = &map->bucket[id >> BUCKET_SHIFT];
+        i = bucket_lower_bound(bucket, id);
+        if (i == bucket->count || bucket->entry[i].id != id)
                 return NULL;
-        object = s->entry[i].object;
-        s->count--;
+        object = bucket->entry[i].object;
+        bucket->count--;
         map->count--;
-        memmove(s->entry + i, s->entry + i + 1, (s->count - i) * sizeof(*s->entry));
+        memmove(bucket->entry + i, bucket->entry + i + 1, (bucket->count - i) * sizeof(*bucket->entry));
         return object;
 }
 

@@ -543,15 +543,15 @@ static void handle_report(struct checker *c, const struct checker_packet *p)
 
 /* Processes one entry of a batch of "result unchanged" reports. Batches are sent with a delay, so the entry
  * is ignored if a newer report for the check has already arrived, or if the check has been replaced. */
-static void handle_unchanged_report(struct checker *c, const struct unchanged_report *s)
+static void handle_unchanged_report(struct checker *c, const struct unchanged_report *report)
 {
-        struct checker_entry *entry = check_map_find(&c->checks, s->id);
+        struct checker_entry *entry = check_map_find(&c->checks, report->id);
 
-        if (entry == NULL || entry->generation != s->generation ||
-            instant_before(s->probed_at, entry->probed_at))
+        if (entry == NULL || entry->generation != report->generation ||
+            instant_before(report->probed_at, entry->probed_at))
                 return;
-        entry->probed_at = s->probed_at;
-        entry->outcome.duration = s->duration;
+        entry->probed_at = report->probed_at;
+        entry->outcome.duration = report->duration;
         deliver_result(c, entry, false);
 }
 
@@ -669,7 +669,7 @@ static bool has_same_timing(const struct checker_entry *a, const struct checker_
         return a->timing_size == b->timing_size && memcmp(a->check, b->check, a->timing_size) == 0;
 }
 
-static int new_check_entry(uint32_t id, const struct config_check *check, struct checker_entry **ret_wanted)
+static int new_check_entry(uint32_t id, const struct config_check *check, struct checker_entry **ret_entry)
 {
         uint8_t bytes[CHECK_ENCODED_MAX];
         char target[CHECK_TARGET_SIZE];
@@ -699,7 +699,7 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
         entry->fall = check->fall;
         entry->outcome.reason = REASON_PENDING;
         entry->probed_at = INSTANT_LONG_AGO;
-        *ret_wanted = entry;
+        *ret_entry = entry;
         return 0;
 }
 

@@ -88,9 +88,9 @@ static void close_socket(struct ping_socket **endpoint)
 
 static bool is_family_in_use(const struct pinger *p, int family)
 {
-        for (const struct ping_query *ask = p->queries; ask != NULL; ask = ask->next)
-                for (size_t i = 0; i < ask->count; i++)
-                        if (ask->target[i].family == family)
+        for (const struct ping_query *query = p->queries; query != NULL; query = query->next)
+                for (size_t i = 0; i < query->count; i++)
+                        if (query->target[i].family == family)
                                 return true;
         return false;
 }
@@ -103,80 +103,80 @@ static void close_idle_sockets(struct pinger *p)
                 close_socket(&p->v6);
 }
 
-static void remove_query(struct ping_query *ask)
+static void remove_query(struct ping_query *query)
 {
-        struct pinger *p = ask->pinger;
+        struct pinger *p = query->pinger;
 
-        LL_DELETE(p->queries, ask);
+        LL_DELETE(p->queries, query);
         p->query_count--;
-        ask->pinger = NULL;
-        uv_close((uv_handle_t *)&ask->timer, loop_free_handle_data);
+        query->pinger = NULL;
+        uv_close((uv_handle_t *)&query->timer, loop_free_handle_data);
         close_idle_sockets(p);
 }
 
-static void complete_query(struct ping_query *ask, const struct ping_result *answer)
+static void complete_query(struct ping_query *query, const struct ping_result *answer)
 {
-        ping_result_fn *on_answer = ask->on_answer;
-        void *user = ask->user;
+        ping_result_fn *on_answer = query->on_answer;
+        void *user = query->user;
 
-        remove_query(ask);
+        remove_query(query);
         on_answer(user, answer);
 }
 
-static void send_echo_requests(struct ping_query *ask)
+static void send_echo_requests(struct ping_query *query)
 {
-        int n = ask->tries++;
+        int n = query->tries++;
         instant now = instant_now();
 
-        ask->sent_at[n] = now;
-        for (size_t i = 0; i < ask->count; i++) {
-                const struct ip *ip = &ask->target[i];
-                const struct ping_socket *endpoint = *socket_for_family(ask->pinger, ip->family);
+        query->sent_at[n] = now;
+        for (size_t i = 0; i < query->count; i++) {
+                const struct ip *ip = &query->target[i];
+                const struct ping_socket *endpoint = *socket_for_family(query->pinger, ip->family);
                 struct echo_message echo = {.type = ip->family == AF_INET6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
-                                            .id = ask->id,
+                                            .id = query->id,
                                             .sequence = htons((uint16_t)n)};
 
                 if (endpoint == NULL)
                         continue;
-                memcpy(echo.cookie, ask->cookie, COOKIE_SIZE);
+                memcpy(echo.cookie, query->cookie, COOKIE_SIZE);
                 if (ip->family == AF_INET)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
                 /* Ignore a send error, such as a missing route. The target then simply does not reply, and
                  * the next attempt may succeed. */
-                (void)vrf_send(endpoint->fd, vrf_for_destination(ip, &ask->pinger->local_ip), ip, &echo,
+                (void)vrf_send(endpoint->fd, vrf_for_destination(ip, &query->pinger->local_ip), ip, &echo,
                                sizeof(echo));
         }
 }
 
 static void on_query_timer(uv_timer_t *timer)
 {
-        struct ping_query *ask = timer->data;
+        struct ping_query *query = timer->data;
         struct ping_result none = {.replied = false, .target_index = -1};
         instant now = instant_now();
-        span left = span_between(now, ask->deadline);
+        span left = span_between(now, query->deadline);
 
         if (left.us <= 0) {
-                complete_query(ask, &none);
+                complete_query(query, &none);
                 return;
         }
-        if (ask->tries < PING_ATTEMPTS)
-                send_echo_requests(ask);
-        if (ask->tries < PING_ATTEMPTS)
-                left = span_min(left, ask->retry_interval);
+        if (query->tries < PING_ATTEMPTS)
+                send_echo_requests(query);
+        if (query->tries < PING_ATTEMPTS)
+                left = span_min(left, query->retry_interval);
         uv_timer_start(timer, on_query_timer, (uint64_t)span_to_ms(left), 0);
 }
 
 /* Returns the index of the target that sent the reply, or -1 if the reply does not belong to this query. */
-static int match_reply_to_target(const struct ping_query *ask, const struct echo_message *echo,
+static int match_reply_to_target(const struct ping_query *query, const struct echo_message *echo,
                                  const struct ip *from, bool raw)
 {
-        if (memcmp(echo->cookie, ask->cookie, COOKIE_SIZE) != 0 || ntohs(echo->sequence) >= ask->tries)
+        if (memcmp(echo->cookie, query->cookie, COOKIE_SIZE) != 0 || ntohs(echo->sequence) >= query->tries)
                 return -1;
         /* The ID can be compared only on a raw socket. On a datagram socket, the kernel chooses it. */
-        if (raw && echo->id != ask->id)
+        if (raw && echo->id != query->id)
                 return -1;
-        for (size_t i = 0; i < ask->count; i++)
-                if (ip_equal(&ask->target[i], from))
+        for (size_t i = 0; i < query->count; i++)
+                if (ip_equal(&query->target[i], from))
                         return (int)i;
         return -1;
 }
@@ -184,15 +184,15 @@ static int match_reply_to_target(const struct ping_query *ask, const struct echo
 static void handle_echo_reply(struct pinger *p, const struct echo_message *echo, const struct ip *from,
                               bool raw)
 {
-        for (struct ping_query *ask = p->queries; ask != NULL; ask = ask->next) {
-                int which = match_reply_to_target(ask, echo, from, raw);
+        for (struct ping_query *query = p->queries; query != NULL; query = query->next) {
+                int which = match_reply_to_target(query, echo, from, raw);
                 struct ping_result answer = {.replied = true, .target_index = which};
 
                 if (which == -1)
                         continue;
-                answer.sent_at = ask->sent_at[ntohs(echo->sequence)];
+                answer.sent_at = query->sent_at[ntohs(echo->sequence)];
                 answer.rtt = span_between(answer.sent_at, instant_now());
-                complete_query(ask, &answer);
+                complete_query(query, &answer);
                 return;
         }
 }
@@ -295,42 +295,42 @@ void pinger_set_own_address(struct pinger *p, const struct ip *own)
 int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, span timeout,
                        ping_result_fn *on_answer, void *user)
 {
-        struct ping_query *ask;
+        struct ping_query *query;
         int r;
 
         if (n == 0 || n > PING_TARGETS_MAX)
                 return -EINVAL;
         if (p->query_count == PING_QUERIES_MAX)
                 return -EBUSY;
-        ask = calloc(1, sizeof(*ask));
-        if (ask == NULL)
+        query = calloc(1, sizeof(*query));
+        if (query == NULL)
                 return -ENOMEM;
         /* getrandom() fails only early in boot, before the kernel has enough entropy. Without a random
          * cookie, a reply could be forged, so no request is sent. */
-        if (getrandom(ask->cookie, COOKIE_SIZE, GRND_NONBLOCK) != COOKIE_SIZE ||
-            getrandom(&ask->id, sizeof(ask->id), GRND_NONBLOCK) != sizeof(ask->id)) {
-                free(ask);
+        if (getrandom(query->cookie, COOKIE_SIZE, GRND_NONBLOCK) != COOKIE_SIZE ||
+            getrandom(&query->id, sizeof(query->id), GRND_NONBLOCK) != sizeof(query->id)) {
+                free(query);
                 return -EAGAIN;
         }
         r = open_target_sockets(p, targets, n);
         if (r != 0) {
-                free(ask);
+                free(query);
                 return r;
         }
-        memcpy(ask->target, targets, n * sizeof(*targets));
-        ask->count = n;
-        ask->pinger = p;
-        ask->on_answer = on_answer;
-        ask->user = user;
-        ask->deadline = instant_add(instant_now(), timeout);
-        ask->retry_interval = (span){timeout.us / PING_ATTEMPTS};
-        uv_timer_init(p->loop, &ask->timer);
-        ask->timer.data = ask;
-        ask->next = p->queries;
-        p->queries = ask;
+        memcpy(query->target, targets, n * sizeof(*targets));
+        query->count = n;
+        query->pinger = p;
+        query->on_answer = on_answer;
+        query->user = user;
+        query->deadline = instant_add(instant_now(), timeout);
+        query->retry_interval = (span){timeout.us / PING_ATTEMPTS};
+        uv_timer_init(p->loop, &query->timer);
+        query->timer.data = query;
+        query->next = p->queries;
+        p->queries = query;
         p->query_count++;
-        send_echo_requests(ask);
-        uv_timer_start(&ask->timer, on_query_timer, (uint64_t)span_to_ms(ask->retry_interval), 0);
+        send_echo_requests(query);
+        uv_timer_start(&query->timer, on_query_timer, (uint64_t)span_to_ms(query->retry_interval), 0);
         return 0;
 }
 

@@ -75,13 +75,13 @@ static void encode_unchanged_reports(struct writer *w, const struct checker_pack
 static void decode_unchanged_reports(struct reader *r, struct checker_packet *p)
 {
         while (!r->failed && reader_remaining(r) > 0 && p->unchanged_count < UNCHANGED_REPORTS_MAX) {
-                struct unchanged_report *s = &p->unchanged[p->unchanged_count++];
+                struct unchanged_report *report = &p->unchanged[p->unchanged_count++];
 
-                s->id = reader_get_u32(r);
-                s->generation = reader_get_u32(r);
-                s->duration.us = (int64_t)reader_get_u64(r);
-                s->probed_at.us = (int64_t)reader_get_u64(r);
-                if (s->duration.us < 0 || s->probed_at.us < 0)
+                report->id = reader_get_u32(r);
+                report->generation = reader_get_u32(r);
+                report->duration.us = (int64_t)reader_get_u64(r);
+                report->probed_at.us = (int64_t)reader_get_u64(r);
+                if (report->duration.us < 0 || report->probed_at.us < 0)
                         r->failed = true;
         }
 }

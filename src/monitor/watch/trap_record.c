@@ -13,21 +13,21 @@
  * fields. */
 #define RECORD_VERSION 1
 
-size_t trap_record_encode(const struct trap_record *p, uint8_t bytes[static TRAP_RECORD_SIZE_MAX])
+size_t trap_record_encode(const struct trap_record *trap, uint8_t bytes[static TRAP_RECORD_SIZE_MAX])
 {
         struct writer w;
 
         writer_init(&w, bytes, TRAP_RECORD_SIZE_MAX);
         writer_put_u8(&w, RECORD_VERSION);
-        writer_put_text(&w, p->name);
-        writer_put_u64(&w, (uint64_t)p->wall_us);
-        writer_put_u16(&w, (uint16_t)p->status);
-        writer_put_text(&w, p->message);
+        writer_put_text(&w, trap->name);
+        writer_put_u64(&w, (uint64_t)trap->wall_us);
+        writer_put_u16(&w, (uint16_t)trap->status);
+        writer_put_text(&w, trap->message);
         assert(!w.failed); /* TRAP_RECORD_SIZE_MAX is large enough for all fields. */
         return (size_t)(w.at - bytes);
 }
 
-int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_history)
+int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_trap)
 {
         struct trap_record p = {0};
         struct reader r;
@@ -40,7 +40,7 @@ int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_h
         reader_get_text(&r, p.message, sizeof(p.message));
         if (r.failed || version != RECORD_VERSION || p.wall_us <= 0)
                 return -EBADMSG;
-        *ret_history = p;
+        *ret_trap = p;
         return 0;
 }
 

@@ -17,9 +17,9 @@ struct trap_record {
 };
 
 #define TRAP_RECORD_SIZE_MAX 480
-size_t trap_record_encode(const struct trap_record *p, uint8_t bytes[static TRAP_RECORD_SIZE_MAX]);
+size_t trap_record_encode(const struct trap_record *trap, uint8_t bytes[static TRAP_RECORD_SIZE_MAX]);
 /* Returns 0, or -EBADMSG if the record is invalid. */
-int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_history);
+int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_trap);
 
 /* Formats the name of a check as "WATCH:SERVICE@HOST/CHECK". Returns `text`. */
 const char *trap_record_format_name(const struct watches *w, const struct watch_target *t, int check,

@@ -417,11 +417,11 @@ const struct watch_suppression *watches_find_suppression(const struct watches *w
         char name[WATCH_TARGET_NAME_SIZE];
 
         for (size_t i = 0; i < w->suppression_count; i++) {
-                const struct watch_suppression *m = &w->suppressions[i];
+                const struct watch_suppression *suppression = &w->suppressions[i];
 
-                if (m->type == kind && !instant_reached(now, m->until) &&
-                    selector_matches(m->about, watch_target_name(w, t, name)))
-                        return m;
+                if (suppression->type == kind && !instant_reached(now, suppression->until) &&
+                    selector_matches(suppression->about, watch_target_name(w, t, name)))
+                        return suppression;
         }
         return NULL;
 }

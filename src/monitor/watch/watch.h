@@ -195,12 +195,12 @@ int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
 /* Resets service `i` to up after another node has erased the service's record from the replicated alert
  * state. A service without a record is not failing. */
 void watch_reset_target_to_up(struct watches *w, size_t i, const struct watch_time *time);
-size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
+size_t watch_encode_suppression(const struct watch_suppression *suppression, const struct watch_time *time,
                                 uint8_t bytes[static WATCH_RECORD_MAX]);
 /* Decodes the record of a suppression (an acknowledgment, silence or disabling). `ago` is the age of the
  * record, and is subtracted from the remaining duration stored in it. Returns 0 or -EBADMSG. */
 int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
-                             struct watch_suppression *ret_mark);
+                             struct watch_suppression *ret_suppression);
 
 /* Returns true if service `i` has changed since the last call, so that its record in the replicated alert
  * state must be rewritten. */

@@ -195,27 +195,27 @@ void watch_reset_target_to_up(struct watches *w, size_t i, const struct watch_ti
  * wall clock, or 0 if the suppression does not expire. Older releases do not know `left`, and use `until`
  * instead. */
 
-size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
+size_t watch_encode_suppression(const struct watch_suppression *suppression, const struct watch_time *time,
                                 uint8_t bytes[static WATCH_RECORD_MAX])
 {
-        bool ends = m->until.us != INSTANT_NEVER.us;
-        int64_t left = ends ? span_max(span_between(time->now, m->until), span_us(1)).us : 0;
+        bool ends = suppression->until.us != INSTANT_NEVER.us;
+        int64_t left = ends ? span_max(span_between(time->now, suppression->until), span_us(1)).us : 0;
         struct writer out;
 
         writer_init(&out, bytes, WATCH_RECORD_MAX);
         writer_put_u8(&out, RECORD_VERSION);
-        writer_put_u8(&out, (uint8_t)m->type);
-        writer_put_text(&out, m->about);
-        writer_put_u64(&out, (uint64_t)m->since_wall_us);
+        writer_put_u8(&out, (uint8_t)suppression->type);
+        writer_put_text(&out, suppression->about);
+        writer_put_u64(&out, (uint64_t)suppression->since_wall_us);
         writer_put_u64(&out, (uint64_t)(ends ? time->wall_us + left : 0));
-        writer_put_text(&out, m->who);
-        writer_put_text(&out, m->text);
+        writer_put_text(&out, suppression->who);
+        writer_put_text(&out, suppression->text);
         writer_put_u64(&out, (uint64_t)left);
         return (size_t)(out.at - bytes);
 }
 
 int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
-                             struct watch_suppression *ret_mark)
+                             struct watch_suppression *ret_suppression)
 {
         struct watch_suppression m = {0};
         struct reader r;
@@ -236,6 +236,6 @@ int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const str
                 return -EBADMSG;
         m.type = (enum watch_suppression_type)kind;
         m.until = until == 0 ? INSTANT_NEVER : instant_add(time->now, span_sub(span_us(left), ago));
-        *ret_mark = m;
+        *ret_suppression = m;
         return 0;
 }

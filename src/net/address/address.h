@@ -339,7 +339,7 @@ void vip_acquire_now(struct address *a, instant now);
 void vip_acquire_retry_later(struct address *a, instant now, const char *why);
 
 /* Defined in scheduler.c. */
-int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_share);
+int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_scheduler);
 /* Frees `s`, which may be NULL. */
 void vip_scheduler_free(struct vip_scheduler *s);
 /* Runs the due tasks of the address through address_run_due_tasks(). If the addresses have used up their time

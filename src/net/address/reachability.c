@@ -285,35 +285,35 @@ static void describe_exposed_copy(const struct address *a, char text[static REAC
                         link->name, a->device);
 }
 
-void address_get_problems(const struct address *a, struct address_problems *ret_findings)
+void address_get_problems(const struct address *a, struct address_problems *ret_problems)
 {
         const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->ifindex);
         char ip[IP_TEXT_SIZE], neighbor[IP_TEXT_SIZE];
 
-        ret_findings->conflict[0] = ret_findings->unverified[0] = ret_findings->off_subnet[0] = '\0';
-        ret_findings->unannounced[0] = ret_findings->exposed_copy[0] = '\0';
-        ret_findings->conflicting_node = a->role.silent_node;
+        ret_problems->conflict[0] = ret_problems->unverified[0] = ret_problems->off_subnet[0] = '\0';
+        ret_problems->unannounced[0] = ret_problems->exposed_copy[0] = '\0';
+        ret_problems->conflicting_node = a->role.silent_node;
         if (link && link->infiniband)
                 text_format(
-                        ret_findings->unannounced, REACHABILITY_TEXT_SIZE,
+                        ret_problems->unannounced, REACHABILITY_TEXT_SIZE,
                         "%s is an InfiniBand interface, on which haven cannot announce virtual IPs; after a failover, clients keep sending to the previous node until their neighbor caches expire",
                         a->device);
         if (!a->endpoint || !a->carrier)
                 return;
-        conflict_describe(a, ret_findings->conflict);
-        describe_exposed_copy(a, ret_findings->exposed_copy);
+        conflict_describe(a, ret_problems->conflict);
+        describe_exposed_copy(a, ret_problems->exposed_copy);
         for (size_t i = 0; a->state == ADDRESS_HELD && i < a->required_count; i++) {
                 const struct neighbor *n = reachability_find_neighbor(a, &a->queried[i]);
                 if (n && n->replies > 0 && !vip_verify_has_replied(a, &n->ip))
                         text_format(
-                                ret_findings->unverified, REACHABILITY_TEXT_SIZE,
+                                ret_problems->unverified, REACHABILITY_TEXT_SIZE,
                                 "host %s on %s replies to this node, but not to requests from %s (the virtual IP)",
                                 ip_format(&n->ip, neighbor), a->device, ip_format(&a->ip, ip));
         }
         if (a->wanted_device[0] && a->verify_count == 0 && !vip_routes_default_gateway(a) &&
             !vip_is_in_host_subnet(a))
                 text_format(
-                        ret_findings->off_subnet, REACHABILITY_TEXT_SIZE,
+                        ret_problems->off_subnet, REACHABILITY_TEXT_SIZE,
                         "%s is outside all subnets that this node has on %s, so clients might not reach it on this node",
                         ip_format(&a->ip, ip), a->device);
 }

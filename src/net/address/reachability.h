@@ -77,7 +77,7 @@ void address_set_skip_probe(struct address *a, bool skip);
 void address_set_role(struct address *a, const struct address_role *role);
 /* Returns the MAC address of the last other host that has replied for the address. */
 struct mac address_conflicting_mac(const struct address *a);
-void address_get_problems(const struct address *a, struct address_problems *ret_findings);
+void address_get_problems(const struct address *a, struct address_problems *ret_problems);
 
 /* Reads the replies to the requests that reachability_send_probes() sent. Returns the list of neighbors,
  * which is valid until the next call. */

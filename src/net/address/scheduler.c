@@ -120,7 +120,7 @@ static void on_loop_prepare(uv_prepare_t *turn)
                 uv_timer_start(&s->resume_timer, on_resume_timer, ms, 0);
 }
 
-int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_share)
+int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_scheduler)
 {
         struct vip_scheduler *s = calloc(1, sizeof(*s));
 
@@ -135,7 +135,7 @@ int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_share)
         s->prepare.data = s->resume_timer.data = s;
         uv_prepare_start(&s->prepare, on_loop_prepare);
         uv_unref((uv_handle_t *)&s->prepare);
-        *ret_share = s;
+        *ret_scheduler = s;
         return 0;
 }
 

@@ -90,7 +90,7 @@ static int request_socket_dump(struct mnl_socket *list, uint8_t family, const st
 
 /* Closes the connections listed in one sock_diag reply. All SOCK_DESTROY requests are passed in one system
  * call, which returns when the kernel has sent all TCP resets. */
-static void destroy_listed_sockets(struct reset_context *s, const char *reply, int left)
+static void destroy_listed_sockets(struct reset_context *context, const char *reply, int left)
 {
         _Alignas(struct nlmsghdr) char orders[SOCK_DIAG_REPLY_SIZE];
         size_t size = 0;
@@ -99,8 +99,8 @@ static void destroy_listed_sockets(struct reset_context *s, const char *reply, i
              m = mnl_nlmsg_next(m, &left)) {
                 const struct inet_diag_msg *found = mnl_nlmsg_get_payload(m);
                 if (m->nlmsg_type == NLMSG_ERROR)
-                        s->error = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(m))->error;
-                s->done = s->done || m->nlmsg_type == NLMSG_ERROR || m->nlmsg_type == NLMSG_DONE;
+                        context->error = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(m))->error;
+                context->done = context->done || m->nlmsg_type == NLMSG_ERROR || m->nlmsg_type == NLMSG_DONE;
                 if (m->nlmsg_type != SOCK_DIAG_BY_FAMILY)
                         continue;
                 struct nlmsghdr *order = mnl_nlmsg_put_header(orders + size);
@@ -108,39 +108,40 @@ static void destroy_listed_sockets(struct reset_context *s, const char *reply, i
                 r->sdiag_family = found->idiag_family;
                 r->id = found->id;
                 size += order->nlmsg_len;
-                s->closed++;
+                context->closed++;
         }
-        if (size > 0 && s->destroy && mnl_socket_sendto(s->destroy, orders, size) == -1)
-                s->error = -errno;
+        if (size > 0 && context->destroy && mnl_socket_sendto(context->destroy, orders, size) == -1)
+                context->error = -errno;
 }
 
-static void reset_family_connections(struct reset_context *s, uint8_t family, const struct ip *local,
+static void reset_family_connections(struct reset_context *context, uint8_t family, const struct ip *local,
                                      instant until)
 {
         _Alignas(struct nlmsghdr) char reply[SOCK_DIAG_REPLY_SIZE];
 
-        s->list = open_socket();
-        s->error = s->list ? request_socket_dump(s->list, family, local, s->states) : -errno;
-        s->done = false;
-        while (s->error == 0 && !s->done &&
-               !(instant_reached(instant_now(), until) && (s->destroy || s->closed))) {
-                ssize_t size = mnl_socket_recvfrom(s->list, reply, sizeof(reply));
+        context->list = open_socket();
+        context->error =
+                context->list ? request_socket_dump(context->list, family, local, context->states) : -errno;
+        context->done = false;
+        while (context->error == 0 && !context->done &&
+               !(instant_reached(instant_now(), until) && (context->destroy || context->closed))) {
+                ssize_t size = mnl_socket_recvfrom(context->list, reply, sizeof(reply));
                 if (size == -1 && errno != EINTR)
-                        s->error = -errno;
+                        context->error = -errno;
                 else if (size > 0)
-                        destroy_listed_sockets(s, reply, (int)size);
+                        destroy_listed_sockets(context, reply, (int)size);
         }
-        if (s->list)
-                mnl_socket_close(s->list); /* This discards the rest of the dump. */
+        if (context->list)
+                mnl_socket_close(context->list); /* This discards the rest of the dump. */
 }
 
-static int visit_connections(struct reset_context *s, const struct ip *local, instant until)
+static int visit_connections(struct reset_context *context, const struct ip *local, instant until)
 {
-        reset_family_connections(s, (uint8_t)local->family, local, until);
+        reset_family_connections(context, (uint8_t)local->family, local, until);
         /* IPv4 connections of dual-stack sockets are listed under AF_INET6. */
-        if (s->error == 0 && local->family == AF_INET)
-                reset_family_connections(s, AF_INET6, local, until);
-        return s->closed == 0 ? s->error : s->closed;
+        if (context->error == 0 && local->family == AF_INET)
+                reset_family_connections(context, AF_INET6, local, until);
+        return context->closed == 0 ? context->error : context->closed;
 }
 
 int tcp_reset_connections(const struct ip *local, instant until)

@@ -39,7 +39,7 @@ static void on_interfaces_changed(void *user)
         vmac_schedule_update(manager);
 }
 
-int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover)
+int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_manager)
 {
         struct vip_manager *manager = calloc(1, sizeof(*manager));
         char cause[PRIVILEGE_TEXT_SIZE];
@@ -70,7 +70,7 @@ int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover)
                 log_info(
                         "the kernel cannot reset TCP connections (%s); when a group moves, clients that are waiting for a response will have to time out before they reconnect",
                         strerror(-r));
-        *ret_takeover = manager;
+        *ret_manager = manager;
         return 0;
 }
 

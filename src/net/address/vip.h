@@ -99,19 +99,19 @@ struct address_spec {
 
 /* Creates the per-process state, and opens its sockets. `loop` must outlive the result. Returns 0 or a
  * negative errno. */
-int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover);
+int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_manager);
 /* Closes the sockets and timers. All address objects must have been freed. Addresses in the kernel stay
  * there. */
-void vip_manager_free(struct vip_manager *t);
+void vip_manager_free(struct vip_manager *manager);
 
 /* Returns true if the addresses have used up their time slice in this loop iteration. A caller that wants to
  * take or release an address should then try again in a millisecond. Otherwise thousands of addresses could
  * block the event loop. */
-bool vip_should_yield(struct vip_manager *t);
+bool vip_should_yield(struct vip_manager *manager);
 
 /* Creates an address object from a copy of `want`. If the interface has no carrier, ADDRESS_EV_CARRIER_LOST
  * is reported immediately. Returns 0 or a negative errno. */
-int address_new(struct vip_manager *t, const struct address_spec *want, address_event_fn *on_event,
+int address_new(struct vip_manager *manager, const struct address_spec *want, address_event_fn *on_event,
                 void *user, struct address **ret_address);
 /* Frees the object and stops its timers. A held address stays in the kernel; call address_release() first to
  * remove it. */
@@ -153,7 +153,7 @@ void address_clear_routes(struct address *a);
 void address_renew_lease(struct address *a, instant lease_end);
 /* Updates the kernel lifetime of all held addresses to match their lease, regardless of how long that takes.
  * Intended for a process that is about to exit. Returns 0 or a negative errno. */
-int vip_write_all_lifetimes(struct vip_manager *t);
+int vip_write_all_lifetimes(struct vip_manager *manager);
 /* Records that the node's lease expired before the address was released. A later lease renewal does not make
  * the address usable again. Until the next address_acquire(), the address is blocked in the lease filter and
  * is not added again. */
@@ -192,8 +192,8 @@ const char *address_status_text(const struct address *a);
 /* vip_find_interface() finds the interface that has the address `local`, and whether it has a carrier. It
  * returns false if no interface has the address. */
 #define VIP_IFNAME_SIZE 16 /* Equal to IFNAMSIZ. */
-bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name[static VIP_IFNAME_SIZE],
-                        bool *ret_carrier);
+bool vip_find_interface(struct vip_manager *manager, const struct ip *local,
+                        char name[static VIP_IFNAME_SIZE], bool *ret_carrier);
 
 /* The following functions manage the eBPF lease filter (lease_gate/gate.h), with which the kernel itself
  * blocks a held address once the lease has expired. At startup, call them in this order:
@@ -205,26 +205,26 @@ bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name
 #define VIP_GATE_TEXT_SIZE 200 /* Equal to LEASE_GATE_ERROR_SIZE. */
 /* Removes from the kernel the virtual IPs that a previous havend left behind. They are found in that havend's
  * eBPF lease filter, which is still attached. */
-void vip_gate_remove_leftover_addresses(struct vip_manager *t, uint32_t instance);
+void vip_gate_remove_leftover_addresses(struct vip_manager *manager, uint32_t instance);
 /* Loads a new eBPF lease filter, which replaces any that this process has loaded before. Returns 0, or a
  * negative errno with a message in `reason`; in that case nothing has changed. */
-int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
-int vip_gate_add_address(struct vip_manager *t, const struct ip *ip, uint8_t prefix, bool leased);
-void vip_gate_attach_all(struct vip_manager *t);
+int vip_gate_load(struct vip_manager *manager, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
+int vip_gate_add_address(struct vip_manager *manager, const struct ip *ip, uint8_t prefix, bool leased);
+void vip_gate_attach_all(struct vip_manager *manager);
 /* Detaches the eBPF lease filter from every interface, including the filter of an earlier run. This is
  * slow. */
-void vip_gate_close(struct vip_manager *t, uint32_t instance);
+void vip_gate_close(struct vip_manager *manager, uint32_t instance);
 /* Like vip_gate_close(), but does not wait. The eBPF lease filter stops dropping packets at once, and a
  * thread detaches it. */
-void vip_gate_disable(struct vip_manager *t, uint32_t instance);
+void vip_gate_disable(struct vip_manager *manager, uint32_t instance);
 /* Sets the fnmatch(3) patterns of the interfaces that do not get the eBPF lease filter. `patterns` is
  * NULL-terminated or NULL, and is copied. Returns 0 or -ENOMEM. */
-int vip_gate_exclude_interfaces(struct vip_manager *t, char *const *patterns);
+int vip_gate_exclude_interfaces(struct vip_manager *manager, char *const *patterns);
 /* With `required`, no address is added unless the eBPF lease filter is attached to every interface. */
-void vip_gate_set_required(struct vip_manager *t, bool required);
+void vip_gate_set_required(struct vip_manager *manager, bool required);
 /* Sets the expiry of the node's lease, for the eBPF lease filter and for addresses that are waiting to be
  * added. This needs no system call. */
-void vip_set_lease_expiry(struct vip_manager *t, instant end);
+void vip_set_lease_expiry(struct vip_manager *manager, instant end);
 /* Returns true if the eBPF lease filter is fully in effect, and writes the number of interfaces to `text`.
  * Otherwise `text` names an interface that is not protected, or is left unchanged if no filter is loaded. */
-bool vip_gate_get_status(struct vip_manager *t, char text[static VIP_GATE_TEXT_SIZE]);
+bool vip_gate_get_status(struct vip_manager *manager, char text[static VIP_GATE_TEXT_SIZE]);

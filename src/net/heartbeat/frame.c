@@ -39,18 +39,18 @@ struct cobs_encoder {
         size_t code; /* offset of the code byte for the current run */
 };
 
-static void cobs_encode_byte(struct cobs_encoder *s, uint8_t byte)
+static void cobs_encode_byte(struct cobs_encoder *encoder, uint8_t byte)
 {
-        if (s->n - s->code == COBS_RUN_MAX + 1) {
-                s->frame[s->code] = COBS_RUN_MAX + 1;
-                s->code = s->n++;
+        if (encoder->n - encoder->code == COBS_RUN_MAX + 1) {
+                encoder->frame[encoder->code] = COBS_RUN_MAX + 1;
+                encoder->code = encoder->n++;
         }
         if (byte != FRAME_DELIMITER) {
-                s->frame[s->n++] = byte;
+                encoder->frame[encoder->n++] = byte;
                 return;
         }
-        s->frame[s->code] = (uint8_t)(s->n - s->code);
-        s->code = s->n++;
+        encoder->frame[encoder->code] = (uint8_t)(encoder->n - encoder->code);
+        encoder->code = encoder->n++;
 }
 
 size_t frame_encode(const uint8_t *packet, size_t n, uint8_t *frame)

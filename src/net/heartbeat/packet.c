@@ -371,18 +371,18 @@ static void encode_ballot(struct writer *w, const struct ballot *b)
         writer_end_part(w, content);
 }
 
-static void encode_command(struct writer *w, const struct cluster_command *o)
+static void encode_command(struct writer *w, const struct cluster_command *command)
 {
-        if (o->type == COMMAND_NONE)
+        if (command->type == COMMAND_NONE)
                 return;
         uint8_t *content = writer_begin_field(w, SECTION_COMMAND);
-        writer_put_u8(w, (uint8_t)o->type);
-        writer_put_u32(w, o->id);
-        writer_put_u32(w, o->group);
-        writer_put_u8(w, o->node);
-        encode_span(w, o->duration);
-        if (command_is_scoped_maintenance(o->type))
-                writer_put_u32(w, o->resource);
+        writer_put_u8(w, (uint8_t)command->type);
+        writer_put_u32(w, command->id);
+        writer_put_u32(w, command->group);
+        writer_put_u8(w, command->node);
+        encode_span(w, command->duration);
+        if (command_is_scoped_maintenance(command->type))
+                writer_put_u32(w, command->resource);
         writer_end_part(w, content);
 }
 
@@ -483,19 +483,19 @@ static void encode_clamped_u32(struct writer *w, int64_t n)
         writer_put_u32(w, n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
 }
 
-static void encode_delay_report(struct writer *w, const struct delay_report *p)
+static void encode_delay_report(struct writer *w, const struct delay_report *report)
 {
-        if (!p->present)
+        if (!report->present)
                 return;
         uint8_t *content = writer_begin_field(w, SECTION_DELAY_REPORT);
-        writer_put_u8(w, (uint8_t)(p->summary.too_few_rounds | p->retransmits << 1));
-        writer_put_u8(w, p->summary.source);
-        writer_put_u8(w, p->summary.node);
-        encode_clamped_u32(w, p->stall.us);
-        encode_clamped_u32(w, p->summary.expected_max.us);
-        encode_clamped_u32(w, p->summary.without_worst.us);
-        encode_clamped_u32(w, p->summary.worst_delay.us);
-        encode_clamped_u32(w, p->worst_age.us / 1000);
+        writer_put_u8(w, (uint8_t)(report->summary.too_few_rounds | report->retransmits << 1));
+        writer_put_u8(w, report->summary.source);
+        writer_put_u8(w, report->summary.node);
+        encode_clamped_u32(w, report->stall.us);
+        encode_clamped_u32(w, report->summary.expected_max.us);
+        encode_clamped_u32(w, report->summary.without_worst.us);
+        encode_clamped_u32(w, report->summary.worst_delay.us);
+        encode_clamped_u32(w, report->worst_age.us / 1000);
         writer_end_part(w, content);
 }
 
@@ -709,20 +709,20 @@ static void decode_sync_candidates(struct reader *r, struct message *m, bool *go
         }
 }
 
-static void decode_delay_report(struct reader *r, struct delay_report *p, bool *good)
+static void decode_delay_report(struct reader *r, struct delay_report *report, bool *good)
 {
-        p->present = true;
+        report->present = true;
         uint8_t flags = reader_get_u8(r);
-        p->summary.too_few_rounds = flags & 1;
-        p->retransmits = flags & 2;
-        p->summary.source = reader_get_u8(r);
-        p->summary.node = decode_node_index(r, good);
-        p->stall = span_us(reader_get_u32(r));
-        p->summary.expected_max = span_us(reader_get_u32(r));
-        p->summary.without_worst = span_us(reader_get_u32(r));
-        p->summary.worst_delay = span_us(reader_get_u32(r));
-        p->worst_age = span_ms(reader_get_u32(r));
-        *good = *good && p->summary.source < DELAY_SOURCE_COUNT;
+        report->summary.too_few_rounds = flags & 1;
+        report->retransmits = flags & 2;
+        report->summary.source = reader_get_u8(r);
+        report->summary.node = decode_node_index(r, good);
+        report->stall = span_us(reader_get_u32(r));
+        report->summary.expected_max = span_us(reader_get_u32(r));
+        report->summary.without_worst = span_us(reader_get_u32(r));
+        report->summary.worst_delay = span_us(reader_get_u32(r));
+        report->worst_age = span_ms(reader_get_u32(r));
+        *good = *good && report->summary.source < DELAY_SOURCE_COUNT;
 }
 
 static void decode_restart_report(struct reader *r, struct restart_report *report)

@@ -121,70 +121,70 @@ static bool is_ipv6_link_local(const struct ip *ip)
 
 /* Binds a unicast socket. A link-local address is bound together with its interface, and the peers'
  * link-local addresses are then reached through that interface too (ipv6(7), sin6_scope_id). */
-static int prepare_unicast(int fd, const struct udp_endpoint *p)
+static int prepare_unicast(int fd, const struct udp_endpoint *endpoint)
 {
-        bool v6 = p->local.family == AF_INET6;
+        bool v6 = endpoint->local.family == AF_INET6;
         int level = v6 ? IPPROTO_IPV6 : IPPROTO_IP;
-        int index = is_ipv6_link_local(&p->local) ? find_interface_index(&p->local) : 0;
+        int index = is_ipv6_link_local(&endpoint->local) ? find_interface_index(&endpoint->local) : 0;
         int error = index < 0 ? index : set_option(fd, level, v6 ? IPV6_FREEBIND : IP_FREEBIND, 1);
 
         if (!error)
                 error = set_option(fd, level, v6 ? IPV6_RECVERR : IP_RECVERR, 1);
-        return error ? error : bind_to_address(fd, &p->local, p->port, (unsigned)index);
+        return error ? error : bind_to_address(fd, &endpoint->local, endpoint->port, (unsigned)index);
 }
 
 /* Binds to the broadcast address, so that the socket receives no unicast packets. Other clusters may use the
  * same port; with SO_REUSEADDR, each socket gets its own copy of a broadcast. */
-static int prepare_broadcast(int fd, const struct udp_endpoint *p)
+static int prepare_broadcast(int fd, const struct udp_endpoint *endpoint)
 {
         int error = set_option(fd, SOL_SOCKET, SO_BROADCAST, 1);
 
         if (!error)
                 error = set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-        if (!error && !udp_address_is_local(&p->local))
+        if (!error && !udp_address_is_local(&endpoint->local))
                 error = -EADDRNOTAVAIL;
-        return error ? error : bind_to_address(fd, &p->group, p->port, 0);
+        return error ? error : bind_to_address(fd, &endpoint->group, endpoint->port, 0);
 }
 
 /* Joins the multicast group. IP_MULTICAST_ALL is off, so that the socket receives nothing for groups that
  * other sockets on this machine have joined. IP_MULTICAST_LOOP is off, because no process on this machine
  * needs this node's packets. */
-static int prepare_multicast4(int fd, const struct udp_endpoint *p)
+static int prepare_multicast4(int fd, const struct udp_endpoint *endpoint)
 {
-        struct ip_mreqn group = {.imr_ifindex = find_interface_index(&p->local)};
+        struct ip_mreqn group = {.imr_ifindex = find_interface_index(&endpoint->local)};
         int error = group.imr_ifindex < 0 ? group.imr_ifindex : set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 
-        memcpy(&group.imr_multiaddr, p->group.bytes, 4);
-        memcpy(&group.imr_address, p->local.bytes, 4);
+        memcpy(&group.imr_multiaddr, endpoint->group.bytes, 4);
+        memcpy(&group.imr_address, endpoint->local.bytes, 4);
         if (!error)
-                error = bind_to_address(fd, &p->group, p->port, 0);
+                error = bind_to_address(fd, &endpoint->group, endpoint->port, 0);
         if (!error)
                 error = set_option(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0);
         if (!error)
                 error = set_option(fd, IPPROTO_IP, IP_MULTICAST_LOOP, 0);
         if (!error)
-                error = set_option(fd, IPPROTO_IP, IP_MULTICAST_TTL, p->ttl);
+                error = set_option(fd, IPPROTO_IP, IP_MULTICAST_TTL, endpoint->ttl);
         if (!error && (setsockopt(fd, IPPROTO_IP, IP_MULTICAST_IF, &group, sizeof(group)) == -1 ||
                        setsockopt(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &group, sizeof(group)) == -1))
                 error = -errno;
         return error;
 }
 
-static int prepare_multicast6(int fd, const struct udp_endpoint *p)
+static int prepare_multicast6(int fd, const struct udp_endpoint *endpoint)
 {
-        int index = find_interface_index(&p->local);
+        int index = find_interface_index(&endpoint->local);
         struct ipv6_mreq group = {.ipv6mr_interface = (unsigned)index};
         int error = index < 0 ? index : set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 
-        memcpy(&group.ipv6mr_multiaddr, p->group.bytes, 16);
+        memcpy(&group.ipv6mr_multiaddr, endpoint->group.bytes, 16);
         if (!error)
-                error = bind_to_address(fd, &p->group, p->port, (unsigned)index);
+                error = bind_to_address(fd, &endpoint->group, endpoint->port, (unsigned)index);
         if (!error)
                 error = set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_ALL, 0);
         if (!error)
                 error = set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, 0);
         if (!error)
-                error = set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, p->ttl);
+                error = set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, endpoint->ttl);
         if (!error)
                 error = set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, index);
         if (!error && setsockopt(fd, IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, &group, sizeof(group)) == -1)
@@ -192,30 +192,31 @@ static int prepare_multicast6(int fd, const struct udp_endpoint *p)
         return error;
 }
 
-static int prepare_socket(int fd, const struct udp_endpoint *p)
+static int prepare_socket(int fd, const struct udp_endpoint *endpoint)
 {
-        if (p->type == LINK_UDP)
-                return prepare_unicast(fd, p);
-        if (p->type == LINK_BROADCAST)
-                return prepare_broadcast(fd, p);
-        return p->local.family == AF_INET6 ? prepare_multicast6(fd, p) : prepare_multicast4(fd, p);
+        if (endpoint->type == LINK_UDP)
+                return prepare_unicast(fd, endpoint);
+        if (endpoint->type == LINK_BROADCAST)
+                return prepare_broadcast(fd, endpoint);
+        return endpoint->local.family == AF_INET6 ? prepare_multicast6(fd, endpoint)
+                                                  : prepare_multicast4(fd, endpoint);
 }
 
 /* Opens and binds one socket. `shares` means that an earlier socket of this link is already bound to the
  * address and port. */
-static int open_socket(const struct udp_endpoint *p, bool shares)
+static int open_socket(const struct udp_endpoint *endpoint, bool shares)
 {
-        auto_close int fd = socket(p->local.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(endpoint->local.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -errno;
         int error = shares ? set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) : 0;
         if (!error)
-                error = set_common_options(fd, p->local.family);
-        if (!error && !is_ipv6_link_local(&p->local) && vrf_bind(fd, p->vrf) == -1)
+                error = set_common_options(fd, endpoint->local.family);
+        if (!error && !is_ipv6_link_local(&endpoint->local) && vrf_bind(fd, endpoint->vrf) == -1)
                 error = -errno;
         if (!error)
-                error = prepare_socket(fd, p);
+                error = prepare_socket(fd, endpoint);
         return error ? error : take_fd(&fd);
 }
 
@@ -231,13 +232,13 @@ static int open_socket(const struct udp_endpoint *p, bool shares)
  * with other programs. The first socket is therefore bound without the option, so that it fails if the port
  * is in use. Once all sockets are open, the option is cleared again, so that no other program can bind to the
  * port. */
-static int udp_sockets_open(const struct udp_endpoint *p, int *fds, int n)
+static int udp_sockets_open(const struct udp_endpoint *endpoint, int *fds, int n)
 {
         int error = 0, opened = 0;
 
-        assert(n == 1 || p->type == LINK_UDP);
+        assert(n == 1 || endpoint->type == LINK_UDP);
         while (opened < n && !error) {
-                fds[opened] = open_socket(p, opened > 0);
+                fds[opened] = open_socket(endpoint, opened > 0);
                 if (fds[opened] < 0)
                         error = fds[opened];
                 else if (++opened < n)
@@ -254,7 +255,7 @@ static int udp_sockets_open(const struct udp_endpoint *p, int *fds, int n)
  *
  * The source address is set explicitly for each packet, because the kernel would otherwise use the first
  * address of the interface. */
-static int udp_socket_send_to_all(int fd, const struct udp_endpoint *p, const uint8_t *bytes, size_t n)
+static int udp_socket_send_to_all(int fd, const struct udp_endpoint *endpoint, const uint8_t *bytes, size_t n)
 {
         struct sockaddr_storage to;
         union {
@@ -263,22 +264,22 @@ static int udp_socket_send_to_all(int fd, const struct udp_endpoint *p, const ui
         } control = {0};
         struct iovec part = {.iov_base = (void *)bytes, .iov_len = n};
         struct msghdr m = {.msg_name = &to,
-                           .msg_namelen = ip_to_sockaddr(&p->group, p->port, &to),
+                           .msg_namelen = ip_to_sockaddr(&endpoint->group, endpoint->port, &to),
                            .msg_iov = &part,
                            .msg_iovlen = 1,
                            .msg_control = &control,
                            .msg_controllen = sizeof(control)};
         struct cmsghdr *c = CMSG_FIRSTHDR(&m);
 
-        if (p->local.family == AF_INET6) {
+        if (endpoint->local.family == AF_INET6) {
                 struct in6_pktinfo source = {0};
-                memcpy(&source.ipi6_addr, p->local.bytes, 16);
+                memcpy(&source.ipi6_addr, endpoint->local.bytes, 16);
                 *c = (struct cmsghdr){CMSG_LEN(sizeof(source)), IPPROTO_IPV6, IPV6_PKTINFO};
                 memcpy(CMSG_DATA(c), &source, sizeof(source));
                 m.msg_controllen = CMSG_SPACE(sizeof(source));
         } else {
                 struct in_pktinfo source = {0};
-                memcpy(&source.ipi_spec_dst, p->local.bytes, 4);
+                memcpy(&source.ipi_spec_dst, endpoint->local.bytes, 4);
                 *c = (struct cmsghdr){CMSG_LEN(sizeof(source)), IPPROTO_IP, IP_PKTINFO};
                 memcpy(CMSG_DATA(c), &source, sizeof(source));
                 m.msg_controllen = CMSG_SPACE(sizeof(source));
@@ -396,7 +397,7 @@ static void handle_icmp_error(struct udp_link *l, const struct ip *to, const str
 
 /* Reads one entry of the socket's error queue, and returns false if the queue is empty. Unlike the socket's
  * pending error, the entry names the packet's destination (ip(7), IP_RECVERR). */
-static bool read_queued_error(const struct link_socket *d)
+static bool read_queued_error(const struct link_socket *sock)
 {
         struct sockaddr_storage to;
         union {
@@ -409,39 +410,39 @@ static bool read_queued_error(const struct link_socket *d)
                            .msg_controllen = sizeof(control)};
         struct ip ip;
 
-        if (recvmsg(d->fd, &m, MSG_ERRQUEUE) == -1)
+        if (recvmsg(sock->fd, &m, MSG_ERRQUEUE) == -1)
                 return false;
         ip_from_sockaddr((struct sockaddr *)&to, &ip);
         for (struct cmsghdr *c = CMSG_FIRSTHDR(&m); c; c = CMSG_NXTHDR(&m, c))
                 if ((c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_RECVERR) ||
                     (c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_RECVERR))
-                        handle_icmp_error(d->link, &ip, (const struct sock_extended_err *)CMSG_DATA(c));
+                        handle_icmp_error(sock->link, &ip, (const struct sock_extended_err *)CMSG_DATA(c));
         return true;
 }
 
-static void drain_error_queue(const struct link_socket *d)
+static void drain_error_queue(const struct link_socket *sock)
 {
         int pending;
         socklen_t size = sizeof(pending);
 
-        for (int i = 0; i < ERRORS_PER_ITERATION && !d->closed && read_queued_error(d); i++)
+        for (int i = 0; i < ERRORS_PER_ITERATION && !sock->closed && read_queued_error(sock); i++)
                 ;
         /* Reading SO_ERROR clears it. A pending error would wake the event loop forever. */
-        if (!d->closed)
-                getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &pending, &size);
+        if (!sock->closed)
+                getsockopt(sock->fd, SOL_SOCKET, SO_ERROR, &pending, &size);
 }
 
 /* Reads and delivers one packet. Returns false if none was available. */
-static bool read_packet(const struct link_socket *d)
+static bool read_packet(const struct link_socket *sock)
 {
-        struct udp_link *l = d->link;
+        struct udp_link *l = sock->link;
         struct udp_links *u = l->links;
         struct sockaddr_storage from;
         socklen_t from_size = sizeof(from);
         struct ip ip;
 
         ssize_t n =
-                recvfrom(d->fd, u->buffer, u->hooks.max_size + 1, 0, (struct sockaddr *)&from, &from_size);
+                recvfrom(sock->fd, u->buffer, u->hooks.max_size + 1, 0, (struct sockaddr *)&from, &from_size);
         if (n == -1)
                 return false;
         instant received = instant_now();
@@ -467,14 +468,14 @@ static bool read_packet(const struct link_socket *d)
  * expire. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        const struct link_socket *d = poll->data;
+        const struct link_socket *sock = poll->data;
 
         if (status < 0)
-                drain_error_queue(d);
-        for (int i = 0; i < PACKETS_PER_ITERATION && !d->closed && read_packet(d); i++)
+                drain_error_queue(sock);
+        for (int i = 0; i < PACKETS_PER_ITERATION && !sock->closed && read_packet(sock); i++)
                 ;
         /* Restart polling. A queued ICMP error raises POLLERR, after which libuv stops polling the socket. */
-        if (status < 0 && !d->closed)
+        if (status < 0 && !sock->closed)
                 uv_poll_start(poll, UV_READABLE, on_readable);
 }
 
@@ -482,31 +483,31 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 static void on_socket_closed(uv_handle_t *handle);
 
-static void close_socket(struct link_socket *d)
+static void close_socket(struct link_socket *sock)
 {
-        d->closed = true;
-        uv_close((uv_handle_t *)&d->poll, on_socket_closed);
-        close(d->fd);
+        sock->closed = true;
+        uv_close((uv_handle_t *)&sock->poll, on_socket_closed);
+        close(sock->fd);
 }
 
 /* Starts polling the socket. Takes ownership of `fd`, and closes it on failure. */
 static int start_polling_socket(struct udp_link *l, int fd, struct link_socket **ret_socket)
 {
-        struct link_socket *d = calloc(1, sizeof(*d));
-        int error = d ? uv_poll_init(l->links->loop, &d->poll, fd) : -ENOMEM;
+        struct link_socket *sock = calloc(1, sizeof(*sock));
+        int error = sock ? uv_poll_init(l->links->loop, &sock->poll, fd) : -ENOMEM;
 
         if (error) {
                 close(fd);
-                free(d);
+                free(sock);
                 return error;
         }
-        d->link = l;
-        d->fd = fd;
-        d->poll.data = d;
+        sock->link = l;
+        sock->fd = fd;
+        sock->poll.data = sock;
         l->links->handles++;
-        error = uv_poll_start(&d->poll, UV_READABLE, on_readable);
+        error = uv_poll_start(&sock->poll, UV_READABLE, on_readable);
         assert(error == 0); /* uv_poll_start() fails only for a handle that is closing. */
-        *ret_socket = d;
+        *ret_socket = sock;
         return 0;
 }
 
@@ -638,10 +639,10 @@ static void unref_medium(struct udp_links *u)
 
 static void on_socket_closed(uv_handle_t *handle)
 {
-        struct link_socket *d = handle->data;
-        struct udp_links *u = d->link->links;
+        struct link_socket *sock = handle->data;
+        struct udp_links *u = sock->link->links;
 
-        free(d);
+        free(sock);
         unref_medium(u);
 }
 

@@ -59,54 +59,54 @@ static int encoded_length(const struct writer *w, const uint8_t *body)
         return w->failed ? -EMSGSIZE : (int)(w->at - body);
 }
 
-int witness_request_encode(const struct witness_request *q, uint8_t *body, size_t size)
+int witness_request_encode(const struct witness_request *request, uint8_t *body, size_t size)
 {
         struct writer w;
 
         writer_init(&w, body, size);
         writer_put_u8(&w, TYPE_REQUEST);
-        writer_put_u32(&w, q->from);
-        writer_put_u64(&w, q->incarnation.boot);
-        writer_put_u32(&w, q->incarnation.core);
-        writer_put_u32(&w, q->seq);
-        writer_put_u64(&w, q->run_id);
-        writer_put_u8(&w, (uint8_t)q->type);
-        writer_put_u32(&w, q->term);
-        version_put(&w, q->newest);
-        writer_put_u8(&w, q->may_readmit ? REQUEST_MAY_READMIT : 0);
-        writer_put_u64(&w, (uint64_t)q->election.us);
-        writer_put_u64(&w, (uint64_t)q->dead.us);
-        if (q->watermark.term)
-                encode_watermark(&w, &q->watermark);
-        if (q->version.n)
-                encode_replicated_state(&w, q->document, q->document_size, &q->version);
+        writer_put_u32(&w, request->from);
+        writer_put_u64(&w, request->incarnation.boot);
+        writer_put_u32(&w, request->incarnation.core);
+        writer_put_u32(&w, request->seq);
+        writer_put_u64(&w, request->run_id);
+        writer_put_u8(&w, (uint8_t)request->type);
+        writer_put_u32(&w, request->term);
+        version_put(&w, request->newest);
+        writer_put_u8(&w, request->may_readmit ? REQUEST_MAY_READMIT : 0);
+        writer_put_u64(&w, (uint64_t)request->election.us);
+        writer_put_u64(&w, (uint64_t)request->dead.us);
+        if (request->watermark.term)
+                encode_watermark(&w, &request->watermark);
+        if (request->version.n)
+                encode_replicated_state(&w, request->document, request->document_size, &request->version);
         return encoded_length(&w, body);
 }
 
-int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t size)
+int witness_reply_encode(const struct witness_reply *reply, uint8_t *body, size_t size)
 {
         struct writer w;
 
         writer_init(&w, body, size);
         writer_put_u8(&w, TYPE_REPLY);
-        writer_put_u32(&w, a->to);
-        writer_put_u64(&w, a->incarnation.boot);
-        writer_put_u32(&w, a->incarnation.core);
-        writer_put_u32(&w, a->seq);
-        writer_put_u64(&w, a->run_id);
-        writer_put_u8(&w, (uint8_t)a->type);
-        writer_put_u32(&w, a->term);
-        writer_put_u8(&w, (uint8_t)((a->retry ? REPLY_RETRY : 0) | (a->granted ? REPLY_GRANTED : 0) |
-                                    (a->state_lost ? REPLY_STATE_LOST : 0) |
-                                    (a->state_outdated ? REPLY_STATE_OUTDATED : 0)));
-        writer_put_u32(&w, a->highest_term);
-        writer_put_u64(&w, (uint64_t)a->age.us);
-        version_put(&w, a->stored);
-        if (a->document_size)
-                encode_replicated_state(&w, a->document, a->document_size, NULL);
-        if (a->storage_error) {
+        writer_put_u32(&w, reply->to);
+        writer_put_u64(&w, reply->incarnation.boot);
+        writer_put_u32(&w, reply->incarnation.core);
+        writer_put_u32(&w, reply->seq);
+        writer_put_u64(&w, reply->run_id);
+        writer_put_u8(&w, (uint8_t)reply->type);
+        writer_put_u32(&w, reply->term);
+        writer_put_u8(&w, (uint8_t)((reply->retry ? REPLY_RETRY : 0) | (reply->granted ? REPLY_GRANTED : 0) |
+                                    (reply->state_lost ? REPLY_STATE_LOST : 0) |
+                                    (reply->state_outdated ? REPLY_STATE_OUTDATED : 0)));
+        writer_put_u32(&w, reply->highest_term);
+        writer_put_u64(&w, (uint64_t)reply->age.us);
+        version_put(&w, reply->stored);
+        if (reply->document_size)
+                encode_replicated_state(&w, reply->document, reply->document_size, NULL);
+        if (reply->storage_error) {
                 uint8_t *content = writer_begin_field(&w, FIELD_STORAGE_ERROR);
-                writer_put_u8(&w, a->storage_error);
+                writer_put_u8(&w, reply->storage_error);
                 writer_end_part(&w, content);
         }
         return encoded_length(&w, body);
@@ -150,33 +150,34 @@ static enum packet_result decode_optional_fields(struct reader *r, struct arbite
         return r->failed ? PACKET_BAD_LENGTH : PACKET_ACCEPTED;
 }
 
-enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_question)
+enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_request)
 {
-        struct witness_request *q = ret_question;
+        struct witness_request *request = ret_request;
         struct reader r;
 
         reader_init(&r, body, n);
-        *q = (struct witness_request){0};
+        *request = (struct witness_request){0};
         uint8_t kind = reader_get_u8(&r);
-        q->from = reader_get_u32(&r);
-        q->incarnation.boot = reader_get_u64(&r);
-        q->incarnation.core = reader_get_u32(&r);
-        q->seq = reader_get_u32(&r);
-        q->run_id = reader_get_u64(&r);
+        request->from = reader_get_u32(&r);
+        request->incarnation.boot = reader_get_u64(&r);
+        request->incarnation.core = reader_get_u32(&r);
+        request->seq = reader_get_u32(&r);
+        request->run_id = reader_get_u64(&r);
         uint8_t ask = reader_get_u8(&r);
-        q->term = reader_get_u32(&r);
-        q->newest = version_get(&r);
-        q->may_readmit = reader_get_u8(&r) & REQUEST_MAY_READMIT;
+        request->term = reader_get_u32(&r);
+        request->newest = version_get(&r);
+        request->may_readmit = reader_get_u8(&r) & REQUEST_MAY_READMIT;
         uint64_t election = reader_get_u64(&r), dead = reader_get_u64(&r);
         if (r.failed)
                 return PACKET_BAD_LENGTH;
-        if (kind != TYPE_REQUEST || ask == ARBITER_NO_REQUEST || ask > ARBITER_RENEW || q->from == 0 ||
+        if (kind != TYPE_REQUEST || ask == ARBITER_NO_REQUEST || ask > ARBITER_RENEW || request->from == 0 ||
             election > TIMEOUT_MAX_US || dead > TIMEOUT_MAX_US)
                 return PACKET_BAD_VALUE;
-        q->type = (enum arbiter_request_type)ask;
-        q->election = span_us((int64_t)election);
-        q->dead = span_us((int64_t)dead);
-        return decode_optional_fields(&r, &q->watermark, &q->version, &q->document, &q->document_size);
+        request->type = (enum arbiter_request_type)ask;
+        request->election = span_us((int64_t)election);
+        request->dead = span_us((int64_t)dead);
+        return decode_optional_fields(&r, &request->watermark, &request->version, &request->document,
+                                      &request->document_size);
 }
 
 static uint8_t decode_storage_error(struct reader fields)
@@ -194,33 +195,33 @@ static uint8_t decode_storage_error(struct reader fields)
 
 enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct witness_reply *ret_answer)
 {
-        struct witness_reply *a = ret_answer;
+        struct witness_reply *reply = ret_answer;
         struct reader r;
 
         reader_init(&r, body, n);
-        *a = (struct witness_reply){0};
+        *reply = (struct witness_reply){0};
         uint8_t kind = reader_get_u8(&r);
-        a->to = reader_get_u32(&r);
-        a->incarnation.boot = reader_get_u64(&r);
-        a->incarnation.core = reader_get_u32(&r);
-        a->seq = reader_get_u32(&r);
-        a->run_id = reader_get_u64(&r);
+        reply->to = reader_get_u32(&r);
+        reply->incarnation.boot = reader_get_u64(&r);
+        reply->incarnation.core = reader_get_u32(&r);
+        reply->seq = reader_get_u32(&r);
+        reply->run_id = reader_get_u64(&r);
         uint8_t ask = reader_get_u8(&r);
-        a->term = reader_get_u32(&r);
+        reply->term = reader_get_u32(&r);
         uint8_t flags = reader_get_u8(&r);
-        a->highest_term = reader_get_u32(&r);
+        reply->highest_term = reader_get_u32(&r);
         uint64_t age = reader_get_u64(&r);
-        a->stored = version_get(&r);
+        reply->stored = version_get(&r);
         if (r.failed)
                 return PACKET_BAD_LENGTH;
         if (kind != TYPE_REPLY || ask > ARBITER_RENEW || age > INT64_MAX)
                 return PACKET_BAD_VALUE;
-        a->type = (enum arbiter_request_type)ask;
-        a->retry = flags & REPLY_RETRY;
-        a->granted = flags & REPLY_GRANTED;
-        a->state_lost = flags & REPLY_STATE_LOST;
-        a->state_outdated = flags & REPLY_STATE_OUTDATED;
-        a->age = span_us((int64_t)age);
-        a->storage_error = decode_storage_error(r);
-        return decode_optional_fields(&r, NULL, NULL, &a->document, &a->document_size);
+        reply->type = (enum arbiter_request_type)ask;
+        reply->retry = flags & REPLY_RETRY;
+        reply->granted = flags & REPLY_GRANTED;
+        reply->state_lost = flags & REPLY_STATE_LOST;
+        reply->state_outdated = flags & REPLY_STATE_OUTDATED;
+        reply->age = span_us((int64_t)age);
+        reply->storage_error = decode_storage_error(r);
+        return decode_optional_fields(&r, NULL, NULL, &reply->document, &reply->document_size);
 }

@@ -19,11 +19,10 @@ const char *witness_key_derivation_name(const char *cluster,
 
 /* These functions encode a request to the witness or its reply. They return the number of bytes written, or
  * -EMSGSIZE. */
-int witness_request_encode(const struct witness_request *q, uint8_t *body, size_t size);
-int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t size);
+int witness_request_encode(const struct witness_request *request, uint8_t *body, size_t size);
+int witness_reply_encode(const struct witness_reply *reply, uint8_t *body, size_t size);
 
 /* These functions decode a request to the witness or its reply. The output is valid only if the result is
  * PACKET_ACCEPTED. Its member `document`, the encoded replicated state, points into `body`. */
-enum packet_result witness_request_decode(const uint8_t *body, size_t n,
-                                          struct witness_request *ret_question);
+enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_request);
 enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct witness_reply *ret_answer);

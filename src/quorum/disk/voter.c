@@ -92,15 +92,15 @@ static instant last_record_change_time(const struct disk_voter *v)
  * time in which the leader's next renewal should become visible: one interval plus two disk operations. The
  * third is the amount by which the `promise_duration` in the leader's record exceeds the failure timeout; a
  * ballot before that time would not let this node take over any sooner. */
-static bool has_active_leader(const struct disk_voter *v, const struct arbiter_request *q, instant now)
+static bool has_active_leader(const struct disk_voter *v, const struct arbiter_request *request, instant now)
 {
-        span near = span_max(q->election, span_add(v->interval, span_multiply(v->last_duration, 2)));
+        span near = span_max(request->election, span_add(v->interval, span_multiply(v->last_duration, 2)));
 
         for (uint8_t i = 0; i < v->node_count; i++) {
                 const struct voter_peer *p = &v->node[i];
                 if (!is_self(v, i) && p->renewed.us != 0 &&
                     span_between(p->renewed, now).us <
-                            span_max(near, span_sub(p->promise_duration, q->dead)).us)
+                            span_max(near, span_sub(p->promise_duration, request->dead)).us)
                         return true;
         }
         return false;
@@ -228,12 +228,12 @@ static bool validate_and_cache_records(struct disk_voter *v, const struct voter_
 /* --- Deciding --- */
 
 /* Checks whether the records read so far forbid this node to be elected, or to stay leader, in the term of
- * request `q`. Returns the reason as a message, or NULL if nothing forbids it. */
-static const char *find_denial_reason(const struct disk_voter *v, const struct arbiter_request *q)
+ * request `request`. Returns the reason as a message, or NULL if nothing forbids it. */
+static const char *find_denial_reason(const struct disk_voter *v, const struct arbiter_request *request)
 {
-        if (highest_peer_term(v) >= q->term || v->node[v->self].term > q->term)
+        if (highest_peer_term(v) >= request->term || v->node[v->self].term > request->term)
                 return "another node is also a candidate for cluster leader, or a later election has begun";
-        if (q->type != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
+        if (request->type != ARBITER_RENEW && version_compare(v->newest, request->newest) > 0)
                 return "the arbiter disk holds newer information about the cluster than this node has";
         return NULL;
 }
@@ -244,16 +244,17 @@ static bool has_record_for_term(const struct disk_voter *v, uint32_t term)
         return v->node[v->self].exists && v->node[v->self].term == term;
 }
 
-static bool request_needs_write(const struct disk_voter *v, const struct arbiter_request *q, instant now)
+static bool request_needs_write(const struct disk_voter *v, const struct arbiter_request *request,
+                                instant now)
 {
-        switch (q->type) {
+        switch (request->type) {
         case ARBITER_NO_REQUEST:
         case ARBITER_PROBE:
         case ARBITER_PREVOTE: return false;
         case ARBITER_VOTE:
-                return !has_record_for_term(v, q->term) && !find_denial_reason(v, q) &&
-                       !has_active_leader(v, q, now);
-        case ARBITER_RENEW: return !find_denial_reason(v, q);
+                return !has_record_for_term(v, request->term) && !find_denial_reason(v, request) &&
+                       !has_active_leader(v, request, now);
+        case ARBITER_RENEW: return !find_denial_reason(v, request);
         }
         return false;
 }
@@ -321,28 +322,29 @@ bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_
 static bool decide_grant_from_records(struct disk_voter *v, const struct voter_result *result,
                                       struct arbiter_reply *answer)
 {
-        const struct arbiter_request *q = &v->op.request;
-        const char *in_the_way = find_denial_reason(v, q);
+        const struct arbiter_request *request = &v->op.request;
+        const char *in_the_way = find_denial_reason(v, request);
 
-        switch (q->type) {
+        switch (request->type) {
         case ARBITER_NO_REQUEST:
         case ARBITER_PROBE: set_status_text(v, "the arbiter disk was read successfully"); return true;
         case ARBITER_PREVOTE:
         case ARBITER_VOTE:
-                if (!in_the_way && !(q->type == ARBITER_VOTE && has_record_for_term(v, q->term)) &&
-                    has_active_leader(v, q, result->read_began))
+                if (!in_the_way &&
+                    !(request->type == ARBITER_VOTE && has_record_for_term(v, request->term)) &&
+                    has_active_leader(v, request, result->read_began))
                         in_the_way =
                                 "the arbiter disk shows that a cluster leader is still active, so this node cannot take over yet";
                 answer->age =
                         span_max(SPAN_ZERO, span_between(last_record_change_time(v), result->read_began));
                 answer->lease_remaining = remaining_lease_wait(v, result->read_began);
                 break;
-        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= q->term; break;
+        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= request->term; break;
         }
         set_status_text(v, "%s",
                         in_the_way ? in_the_way
                                    : "the arbiter disk shows no other candidate for cluster leader");
-        return !in_the_way && (q->type == ARBITER_PREVOTE || has_record_for_term(v, q->term));
+        return !in_the_way && (request->type == ARBITER_PREVOTE || has_record_for_term(v, request->term));
 }
 
 /* Records that the write of the current operation has succeeded. */
@@ -358,7 +360,7 @@ static void on_write_succeeded(struct disk_voter *v)
 bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_result *result,
                                    struct arbiter_reply *ret_answer, instant *ret_asked)
 {
-        const struct arbiter_request *q = &v->op.request;
+        const struct arbiter_request *request = &v->op.request;
 
         assert(v->busy);
         v->busy = false;
@@ -373,17 +375,19 @@ bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_resu
                 return false;
         }
         v->last_duration = span_between(v->op.began, result->read_ended);
-        if (q->type == ARBITER_NO_REQUEST)
+        if (request->type == ARBITER_NO_REQUEST)
                 return false;
-        *ret_answer = (struct arbiter_reply){
-                .type = q->type, .term = q->term, .highest_term = highest_known_term(v), .stored = v->newest};
+        *ret_answer = (struct arbiter_reply){.type = request->type,
+                                             .term = request->term,
+                                             .highest_term = highest_known_term(v),
+                                             .stored = v->newest};
         ret_answer->granted = decide_grant_from_records(v, result, ret_answer);
-        if (q->type == ARBITER_RENEW && !v->op.wrote)
+        if (request->type == ARBITER_RENEW && !v->op.wrote)
                 /* No renewal was written, because find_denial_reason() forbade it when the operation began.
                  * Without a write before the read the lease is not renewed, even if find_denial_reason() has
                  * no objection after the read. */
                 ret_answer->granted = false;
-        if (version_compare(v->newest, q->newest) > 0 && v->newest_readable)
+        if (version_compare(v->newest, request->newest) > 0 && v->newest_readable)
                 ret_answer->document = &v->newest_document;
         *ret_asked = v->op.began;
         return true;

@@ -103,9 +103,9 @@ static bool add_poison_pill_parameters(struct fence_agent *a, const struct confi
 }
 
 void fence_agent_cache_key(const struct config_fence *f, const struct fencer_pill_params *pill,
-                           struct fence_cache_key *ret_needs)
+                           struct fence_cache_key *ret_key)
 {
-        struct fence_cache_key *n = ret_needs;
+        struct fence_cache_key *n = ret_key;
 
         memset(n, 0, sizeof(*n)); /* Clear all bytes, because fence_cache_find() uses memcmp(). */
         if (config_fence_is_poison_pill(f) && pill)

@@ -68,10 +68,10 @@ struct fence_agent {
 };
 
 struct fencer_pill_params;
-/* Stores in *ret_needs the program, the password file and the user that device `f` needs. The result is the
+/* Stores in *ret_key the program, the password file and the user that device `f` needs. The result is the
  * key under which credential_cache.h caches them. */
 void fence_agent_cache_key(const struct config_fence *f, const struct fencer_pill_params *pill,
-                           struct fence_cache_key *ret_needs);
+                           struct fence_cache_key *ret_key);
 /* Fills `ret_agent` with the parameters for fencing `node` with device `f`, except for the password and the
  * user, which fence_agent_add_credentials() adds. `pill` is NULL if this node cannot write poison pills.
  * Returns 0, or a negative errno with the error and its remedy in `text`. */

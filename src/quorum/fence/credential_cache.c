@@ -196,14 +196,14 @@ static void on_refresh_done(void *user)
                 cache->on_updated(cache->user);
 }
 
-int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known)
+int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_cache)
 {
         struct fence_cache *cache = calloc(1, sizeof(*cache));
 
         if (!cache)
                 return -ENOMEM;
         *cache = (struct fence_cache){.loop = loop, .on_updated = on_news, .user = user};
-        *ret_known = cache;
+        *ret_cache = cache;
         return 0;
 }
 

@@ -31,7 +31,7 @@ struct fence_cache;
 
 /* Creates an empty cache. `on_news` is called when the latest request of fence_cache_refresh() has been
  * completed, successfully or not. Returns 0 or -ENOMEM. */
-int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known);
+int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_cache);
 void fence_cache_free(struct fence_cache *cache);
 /* Starts a worker thread that reads the password, user and program for each of the `count` entries in
  * `needs`. When it has finished, the results replace the whole cache. If no memory or thread is available,

@@ -88,17 +88,17 @@ static enum disk_decode_result verify_block_header(struct reader *r, const uint8
 
 /* --- The status block --- */
 
-void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[static DISK_UUID_SIZE],
+void pill_status_encode(const struct pill_node_status *status, const uint8_t uuid[static DISK_UUID_SIZE],
                         const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE])
 {
         struct writer w;
 
-        put_block_header(&w, block, STATUS_MAGIC, l->node, uuid);
-        writer_put_bytes(&w, l->boot, PILL_BOOT_ID_SIZE);
-        writer_put_u64(&w, l->count);
-        writer_put_u32(&w, (uint32_t)span_to_ms(l->watchdog));
-        writer_put_u64(&w, l->taken);
-        writer_put_u64(&w, l->written);
+        put_block_header(&w, block, STATUS_MAGIC, status->node, uuid);
+        writer_put_bytes(&w, status->boot, PILL_BOOT_ID_SIZE);
+        writer_put_u64(&w, status->count);
+        writer_put_u32(&w, (uint32_t)span_to_ms(status->watchdog));
+        writer_put_u64(&w, status->taken);
+        writer_put_u64(&w, status->written);
         assert(!w.failed);
         add_tag_and_checksum(block, keys);
 }

@@ -53,7 +53,7 @@ uint64_t pill_table_offset(uint8_t node);
 /* The following functions encode and decode the status block and the block of pills. The first key
  * authenticates a new block, and any key is accepted when reading. With zero keys, authentication tags are
  * neither written nor verified. */
-void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[static DISK_UUID_SIZE],
+void pill_status_encode(const struct pill_node_status *status, const uint8_t uuid[static DISK_UUID_SIZE],
                         const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE]);
 enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK_SIZE],
                                            const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,

@@ -116,16 +116,16 @@ static void log_state_change(const struct served_cluster *s)
  * state has been saved. The answer says how long ago a lease was last renewed, and the delay makes that value
  * too small. This is safe, because the node then only waits longer before it takes over. */
 static void prepare_reply(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
-                          const struct sockaddr *to, const struct witness_reply *a)
+                          const struct sockaddr *to, const struct witness_reply *reply)
 {
-        int n = witness_reply_encode(a, p->reply, sizeof(p->reply));
+        int n = witness_reply_encode(reply, p->reply, sizeof(p->reply));
 
         if (n > 0)
                 n = cipher_encrypt(&s->cipher, p->reply, (size_t)n, s->reply.packet, sizeof(s->reply.packet));
         s->reply.n = n > 0 ? (size_t)n : 0;
         s->reply.udp = udp;
-        s->reply.node = a->to;
-        s->reply.incarnation = a->incarnation;
+        s->reply.node = reply->to;
+        s->reply.incarnation = reply->incarnation;
         memcpy(&s->reply.to, to,
                to->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in));
 }
@@ -167,7 +167,7 @@ static void on_state_file_saved(struct served_cluster *s, int error)
 }
 
 static void handle_request(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
-                           const struct sockaddr *from, const struct witness_request *q)
+                           const struct sockaddr *from, const struct witness_request *request)
 {
         struct witness_reply a;
         instant now = instant_now();
@@ -181,7 +181,7 @@ static void handle_request(struct witness_process *p, struct served_cluster *s, 
         s->reply.was_term = s->witness.state.term;
         s->reply.was_vote = s->witness.state.vote;
         s->reply.was_voter = s->witness.state.voter;
-        if (witness_grant_or_deny(&s->witness, now, q, &a) == WITNESS_IGNORE_STALE) {
+        if (witness_grant_or_deny(&s->witness, now, request, &a) == WITNESS_IGNORE_STALE) {
                 s->stale_requests++;
                 return;
         }
@@ -312,19 +312,20 @@ int witness_listen(struct witness_process *p)
 
 static json_t *cluster_status_json(const struct served_cluster *s, instant now)
 {
-        const struct witness_state *k = &s->witness.state;
+        const struct witness_state *state = &s->witness.state;
         char document[40];
 
-        snprintf(document, sizeof(document), "%u.%u.%u", k->version.term, k->version.author, k->version.n);
+        snprintf(document, sizeof(document), "%u.%u.%u", state->version.term, state->version.author,
+                 state->version.n);
         json_t *cluster = json_pack(
                 "{s:s, s:s, s:s, s:I, s:s, s:I, s:I, s:I, s:I}", "name", s->name, "state",
-                k->voter ? "voter" : "lost", "text",
+                state->voter ? "voter" : "lost", "text",
                 s->write_error[0] ? s->write_error
-                : k->voter
+                : state->voter
                         ? ""
                         : "no saved state, so the witness cannot vote; the cluster initializes it automatically once more than half of the cluster's nodes are online and connected",
-                "term", (json_int_t)k->term, "document", document, "asked", (json_int_t)s->asked, "overtaken",
-                (json_int_t)s->stale_requests, "too_many", (json_int_t)s->too_many, "silent_us",
+                "term", (json_int_t)state->term, "document", document, "asked", (json_int_t)s->asked,
+                "overtaken", (json_int_t)s->stale_requests, "too_many", (json_int_t)s->too_many, "silent_us",
                 (json_int_t)(s->last_request.us ? span_between(s->last_request, now).us : -1));
         assert(cluster);
         return cluster;

@@ -46,32 +46,32 @@ static void compute_checksum(const uint8_t *bytes, size_t n, uint8_t out[static 
         crypto_generichash(out, FILE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static void encode_voter_fields(struct writer *w, const struct witness_state *k)
+static void encode_voter_fields(struct writer *w, const struct witness_state *state)
 {
-        writer_put_u32(w, k->term);
-        writer_put_u32(w, k->vote);
-        version_put(w, k->version);
-        writer_put_u32(w, (uint32_t)k->document_size);
-        writer_put_bytes(w, k->document, k->document_size);
+        writer_put_u32(w, state->term);
+        writer_put_u32(w, state->vote);
+        version_put(w, state->version);
+        writer_put_u32(w, (uint32_t)state->document_size);
+        writer_put_bytes(w, state->document, state->document_size);
 }
 
-static size_t encode_state(const struct witness_state *k, uint8_t bytes[static FILE_SIZE_MAX])
+static size_t encode_state(const struct witness_state *state, uint8_t bytes[static FILE_SIZE_MAX])
 {
         struct writer w;
 
         writer_init(&w, bytes, FILE_SIZE_MAX - FILE_HASH_SIZE);
         writer_put_u32(&w, FILE_MAGIC);
         writer_put_u8(&w, FILE_VERSION);
-        if (k->voter)
-                encode_voter_fields(&w, k);
+        if (state->voter)
+                encode_voter_fields(&w, state);
         compute_checksum(bytes, (size_t)(w.at - bytes), w.at);
         return (size_t)(w.at - bytes) + FILE_HASH_SIZE;
 }
 
 /* Parses the contents of a witness state file. Returns NULL on success, and otherwise an error message. */
-static const char *decode_state(const uint8_t *bytes, size_t n, struct witness_state *ret_kept)
+static const char *decode_state(const uint8_t *bytes, size_t n, struct witness_state *ret_state)
 {
-        struct witness_state *k = ret_kept;
+        struct witness_state *state = ret_state;
         uint8_t digest[FILE_HASH_SIZE];
         struct reader r;
 
@@ -88,15 +88,15 @@ static const char *decode_state(const uint8_t *bytes, size_t n, struct witness_s
                 return "the file is corrupt";
         if (reader_remaining(&r) == 0)
                 return "the file is an outdated copy";
-        k->term = reader_get_u32(&r);
-        k->vote = reader_get_u32(&r);
-        k->version = version_get(&r);
-        k->document_size = reader_get_u32(&r);
-        const uint8_t *document = reader_get_bytes(&r, k->document_size);
-        if (!document || reader_remaining(&r) || k->document_size > sizeof(k->document))
+        state->term = reader_get_u32(&r);
+        state->vote = reader_get_u32(&r);
+        state->version = version_get(&r);
+        state->document_size = reader_get_u32(&r);
+        const uint8_t *document = reader_get_bytes(&r, state->document_size);
+        if (!document || reader_remaining(&r) || state->document_size > sizeof(state->document))
                 return "the file is corrupt";
-        memcpy(k->document, document, k->document_size);
-        k->voter = true;
+        memcpy(state->document, document, state->document_size);
+        state->voter = true;
         return NULL;
 }
 

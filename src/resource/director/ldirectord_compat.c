@@ -123,13 +123,13 @@ static void free_scanner(void *user)
         free(scanner);
 }
 
-static bool is_in_maintenance(const struct maintenance_dir *c, const struct plan_server *s)
+static bool is_in_maintenance(const struct maintenance_dir *dir, const struct plan_server *s)
 {
         uint16_t port = s->configured_port ? s->configured_port : s->real.port;
 
-        for (size_t i = 0; i < c->count; i++)
-                if (ip_equal(&c->server[i].ip, &s->real.ip) &&
-                    (c->server[i].port == 0 || c->server[i].port == port))
+        for (size_t i = 0; i < dir->count; i++)
+                if (ip_equal(&dir->server[i].ip, &s->real.ip) &&
+                    (dir->server[i].port == 0 || dir->server[i].port == port))
                         return true;
         return false;
 }

@@ -15,7 +15,7 @@ static int compare_addresses(const void *one, const void *two)
         return memcmp(a->bytes, b->bytes, ip_size(a));
 }
 
-int local_addresses_read(struct local_addresses *o)
+int local_addresses_read(struct local_addresses *set)
 {
         struct ifaddrs *all;
         size_t capacity = 0;
@@ -37,18 +37,18 @@ int local_addresses_read(struct local_addresses *o)
                 return -ENOMEM;
         if (read.count > 1)
                 qsort(read.ip, read.count, sizeof(*read.ip), compare_addresses);
-        local_addresses_free(o);
-        *o = read;
+        local_addresses_free(set);
+        *set = read;
         return 0;
 }
 
-void local_addresses_free(struct local_addresses *o)
+void local_addresses_free(struct local_addresses *set)
 {
-        free(o->ip);
-        *o = (struct local_addresses){0};
+        free(set->ip);
+        *set = (struct local_addresses){0};
 }
 
-bool local_addresses_contain(const struct local_addresses *o, const struct ip *ip)
+bool local_addresses_contain(const struct local_addresses *set, const struct ip *ip)
 {
-        return o->count && bsearch(ip, o->ip, o->count, sizeof(*o->ip), compare_addresses);
+        return set->count && bsearch(ip, set->ip, set->count, sizeof(*set->ip), compare_addresses);
 }

@@ -64,17 +64,17 @@ static void parse_state_line(struct saved_state *saved, const char *line)
                 saved->original[saved->original_count++] = found;
 }
 
-static int read_state_file(const char *path, struct saved_state *ret_kept)
+static int read_state_file(const char *path, struct saved_state *ret_state)
 {
         char text[STATE_FILE_MAX + 1], *save = NULL;
         ssize_t n = file_read(path, text, STATE_FILE_MAX);
 
-        *ret_kept = (struct saved_state){0};
+        *ret_state = (struct saved_state){0};
         if (n < 0)
                 return n == -ENOENT ? 0 : (int)n;
         text[n] = '\0';
         for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
-                parse_state_line(ret_kept, line);
+                parse_state_line(ret_state, line);
         return 0;
 }
 

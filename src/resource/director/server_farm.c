@@ -34,7 +34,7 @@ static int compare_by_endpoint(const void *one, const void *two)
 }
 
 /* Builds the index; {0} is the empty index. Returns 0 or -ENOMEM. */
-static int server_index_build(const struct director_plan *plan, struct server_index *ret_places)
+static int server_index_build(const struct director_plan *plan, struct server_index *ret_index)
 {
         size_t count = 0, n = 0;
 
@@ -47,7 +47,7 @@ static int server_index_build(const struct director_plan *plan, struct server_in
                 for (size_t j = 0; j < plan->service[i].server_count; j++)
                         place[n++] = (struct server_index_entry){i, j, &plan->service[i].server[j].real};
         qsort(place, n, sizeof(*place), compare_by_endpoint);
-        *ret_places = (struct server_index){n, place};
+        *ret_index = (struct server_index){n, place};
         return 0;
 }
 

@@ -49,19 +49,19 @@ static int open_partition(const struct mount_params *params, int flags)
         return open(params->lease, O_RDWR | O_DIRECT | O_CLOEXEC | flags);
 }
 
-static enum read_result read_heartbeat(int fd, struct heartbeat_record *ret_sign)
+static enum read_result read_heartbeat(int fd, struct heartbeat_record *ret_record)
 {
         uint8_t *block = alloc_aligned_block(IO_BLOCK_SIZE);
         struct reader r;
         enum read_result found = READ_OTHER_DATA;
 
-        *ret_sign = (struct heartbeat_record){0};
+        *ret_record = (struct heartbeat_record){0};
         if (pread(fd, block, IO_BLOCK_SIZE, 0) != IO_BLOCK_SIZE) {
                 found = READ_ERROR;
         } else if (memcmp(block, magic, sizeof(magic)) == 0) {
                 reader_init(&r, block + 8, 16);
-                ret_sign->claim = reader_get_u64(&r);
-                ret_sign->count = reader_get_u64(&r);
+                ret_record->claim = reader_get_u64(&r);
+                ret_record->count = reader_get_u64(&r);
                 found = READ_HEARTBEAT;
         }
         free(block);

@@ -92,8 +92,9 @@ bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why
                 text_copy(why, size, "NFSv3 requires " STATD_PATH ", which is not installed");
                 return false;
         }
-        for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++) {
-                int port = nfs_rpc_get_port(v->program, v->version, PROBE_TIMEOUT_MS);
+        for (const struct rpc_service *service = services; service < services + ARRAY_SIZE(services);
+             service++) {
+                int port = nfs_rpc_get_port(service->program, service->version, PROBE_TIMEOUT_MS);
                 if (port == -1) {
                         text_copy(why, size, "NFSv3 requires rpcbind, which does not answer on port 111");
                         return false;
@@ -102,10 +103,10 @@ bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why
                  * registration remains when a daemon is killed. Call the service to be sure. */
                 if (port > 0 && !is_shared && !nfs_locking_is_running(s) &&
                     !nfs_running_daemon_pid(s->pid_file) &&
-                    nfs_rpc_ping_program(v->program, v->version, port, PROBE_TIMEOUT_MS)) {
+                    nfs_rpc_ping_program(service->program, service->version, port, PROBE_TIMEOUT_MS)) {
                         text_format(why, size,
                                     "another NFSv3 %s is running on port %d, and a node can have only one",
-                                    v->name, port);
+                                    service->name, port);
                         return false;
                 }
         }
@@ -185,10 +186,10 @@ static int run_statd(const void *user)
         return 127;
 }
 
-static bool is_rpc_service_available(const struct rpc_service *v, int ms)
+static bool is_rpc_service_available(const struct rpc_service *service, int ms)
 {
-        return nfs_rpc_get_port(v->program, v->version, ms) == v->port &&
-               nfs_rpc_ping_program(v->program, v->version, v->port, ms);
+        return nfs_rpc_get_port(service->program, service->version, ms) == service->port &&
+               nfs_rpc_ping_program(service->program, service->version, service->port, ms);
 }
 
 void nfs_locking_start(const struct nfs_server *s)
@@ -258,11 +259,12 @@ void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
 
         /* Wait until all NFSv3 services are registered with rpcbind before notifying the clients. A client
          * that cannot find a service does not try again to reclaim its locks. */
-        for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++)
-                for (int i = 0; !is_rpc_service_available(v, PROBE_TIMEOUT_MS); i++) {
+        for (const struct rpc_service *service = services; service < services + ARRAY_SIZE(services);
+             service++)
+                for (int i = 0; !is_rpc_service_available(service, PROBE_TIMEOUT_MS); i++) {
                         if (i == CHECK_TIMEOUT_MS * 1000 / NFS_POLL_INTERVAL_US)
                                 agent_fail(AGENT_FAILED, "the NFSv3 %s did not start on port %d; see %s",
-                                           v->name, v->port, s->log_path);
+                                           service->name, service->port, s->log_path);
                         usleep(NFS_POLL_INTERVAL_US);
                 }
         start_daemon(s, "notifier", run_lock_reclaim_notifier, &(struct lock_recovery){s, ganesha, state});
@@ -272,19 +274,21 @@ void nfs_locking_check(const struct nfs_server *s)
 {
         char path[PATH_MAX];
 
-        for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++) {
-                int port = nfs_rpc_get_port(v->program, v->version, CHECK_TIMEOUT_MS);
+        for (const struct rpc_service *service = services; service < services + ARRAY_SIZE(services);
+             service++) {
+                int port = nfs_rpc_get_port(service->program, service->version, CHECK_TIMEOUT_MS);
                 if (port == -1)
                         agent_fail(
                                 AGENT_FAILED,
                                 "NFSv3 clients cannot mount or lock, because rpcbind does not answer; run: systemctl enable --now rpcbind");
-                if (port != v->port)
+                if (port != service->port)
                         agent_fail(
                                 AGENT_FAILED,
                                 "the NFSv3 %s is no longer registered with rpcbind; it has exited, rpcbind was restarted, or another NFSv3 service was started on this node",
-                                v->name);
-                if (!nfs_rpc_ping_program(v->program, v->version, port, CHECK_TIMEOUT_MS))
-                        agent_fail(AGENT_FAILED, "the NFSv3 %s does not respond on port %d", v->name, port);
+                                service->name);
+                if (!nfs_rpc_ping_program(service->program, service->version, port, CHECK_TIMEOUT_MS))
+                        agent_fail(AGENT_FAILED, "the NFSv3 %s does not respond on port %d", service->name,
+                                   port);
         }
         if (!nfs_running_daemon_pid(pid_file_path(s, "notifier", path)))
                 agent_fail(

@@ -127,7 +127,7 @@ static void on_load_done(void *user)
 }
 
 int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded_config *fresh), void *user,
-                      struct config_loader **ret_reader)
+                      struct config_loader **ret_loader)
 {
         struct config_loader *loader = calloc(1, sizeof(*loader));
 
@@ -145,7 +145,7 @@ int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded
                 free(loader);
                 return error;
         }
-        *ret_reader = loader;
+        *ret_loader = loader;
         return 0;
 }
 

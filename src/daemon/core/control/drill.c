@@ -44,7 +44,7 @@ struct drill_result {
 
 /* --- The record of the result --- */
 
-static void write_drill_result(struct core *core, const struct drill_result *p)
+static void write_drill_result(struct core *core, const struct drill_result *result)
 {
         struct monitoring *mon = core->monitoring;
         uint8_t bytes[DRILL_RECORD_SIZE_MAX];
@@ -54,14 +54,14 @@ static void write_drill_result(struct core *core, const struct drill_result *p)
                 return;
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, DRILL_RECORD_VERSION);
-        writer_put_text(&out, p->group);
-        writer_put_text(&out, p->from);
-        writer_put_text(&out, p->to);
-        writer_put_u64(&out, (uint64_t)p->wall_us);
-        writer_put_u64(&out, (uint64_t)p->outage_us);
-        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, p->group),
+        writer_put_text(&out, result->group);
+        writer_put_text(&out, result->from);
+        writer_put_text(&out, result->to);
+        writer_put_u64(&out, (uint64_t)result->wall_us);
+        writer_put_u64(&out, (uint64_t)result->outage_us);
+        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, result->group),
                         ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes),
-                        (uint32_t)(p->wall_us / 1000000));
+                        (uint32_t)(result->wall_us / 1000000));
         file_saver_mark_dirty(mon->saver);
 }
 

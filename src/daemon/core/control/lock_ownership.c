@@ -31,99 +31,100 @@ struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id)
 
 bool core_lock_is_revoked(const struct core *core, uint32_t id)
 {
-        const struct local_lock *h = core_locks_find_held(core->locks, id);
+        const struct local_lock *lock = core_locks_find_held(core->locks, id);
 
-        return h && h->revoked;
+        return lock && lock->revoked;
 }
 
 /* --- Events --- */
 
-static void log_lock_acquired(struct lock_server *l, struct local_lock *h)
+static void log_lock_acquired(struct lock_server *l, struct local_lock *lock)
 {
         instant now = instant_now();
         size_t oldest = 0;
         char text[160];
 
         for (size_t i = 0; i < ARRAY_SIZE(l->last_logged); i++) {
-                if (l->last_logged[i].id == h->id) {
+                if (l->last_logged[i].id == lock->id) {
                         oldest = i;
                         break;
                 }
                 if (instant_before(l->last_logged[i].at, l->last_logged[oldest].at))
                         oldest = i;
         }
-        h->logged = l->last_logged[oldest].id != h->id ||
-                    instant_reached(now, instant_add(l->last_logged[oldest].at, LOG_INTERVAL_MIN));
-        if (!h->logged)
+        lock->logged = l->last_logged[oldest].id != lock->id ||
+                       instant_reached(now, instant_add(l->last_logged[oldest].at, LOG_INTERVAL_MIN));
+        if (!lock->logged)
                 return;
-        l->last_logged[oldest].id = h->id;
+        l->last_logged[oldest].id = lock->id;
         l->last_logged[oldest].at = now;
-        snprintf(text, sizeof(text), "acquired on this node by %s", h->client->description);
-        core_log_event(l->core, "lock", CODE_LOCK_ACQUIRED, h->name + 1, 0, text);
+        snprintf(text, sizeof(text), "acquired on this node by %s", lock->client->description);
+        core_log_event(l->core, "lock", CODE_LOCK_ACQUIRED, lock->name + 1, 0, text);
 }
 
-static void log_lock_released(struct lock_server *l, const struct local_lock *h)
+static void log_lock_released(struct lock_server *l, const struct local_lock *lock)
 {
         char text[160], span_text[SPAN_TEXT_SIZE];
-        span length = span_between(h->acquired_at, instant_now());
+        span length = span_between(lock->acquired_at, instant_now());
 
-        if (!h->logged && !h->revoked)
+        if (!lock->logged && !lock->revoked)
                 return;
-        snprintf(text, sizeof(text), "%s after %s", h->revoked ? "revoked" : "released",
+        snprintf(text, sizeof(text), "%s after %s", lock->revoked ? "revoked" : "released",
                  duration_format(length, span_text));
-        core_log_event(l->core, "lock", h->revoked ? CODE_LOCK_REVOKED : CODE_LOCK_RELEASED, h->name + 1, 0,
-                       text);
+        core_log_event(l->core, "lock", lock->revoked ? CODE_LOCK_REVOKED : CODE_LOCK_RELEASED,
+                       lock->name + 1, 0, text);
 }
 
-void core_locks_post_event(struct lock_server *l, const struct local_lock *h, enum cluster_event_type kind)
+void core_locks_post_event(struct lock_server *l, const struct local_lock *lock, enum cluster_event_type kind)
 {
-        core_dispatch_event(l->core, &(struct cluster_event){.type = kind, .lock = h->id, .epoch = h->epoch});
+        core_dispatch_event(l->core,
+                            &(struct cluster_event){.type = kind, .lock = lock->id, .epoch = lock->epoch});
 }
 
 /* --- Releasing locks --- */
 
-static void lock_cgroup_path(const struct lock_server *l, const struct local_lock *h,
+static void lock_cgroup_path(const struct lock_server *l, const struct local_lock *lock,
                              char path[static CGROUP_PATH_SIZE])
 {
-        run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, h->name, path);
+        run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, lock->name, path);
 }
 
 /* Revokes the lock, because the program that holds it has not released it in time or may have exited. If the
  * program is in haven's cgroup, the caller then kills it. Any other program learns of the revocation from the
  * status file, but may keep using the lock until the lease expiry that it last read there. The lock therefore
  * stays unavailable until that time (`free_at`). */
-static void revoke_lock(struct lock_server *l, struct local_lock *h)
+static void revoke_lock(struct lock_server *l, struct local_lock *lock)
 {
-        struct lock_client *c = h->client;
+        struct lock_client *c = lock->client;
 
-        h->revoked = true;
-        h->free_at = shared_state_lease_end(l->core->inherited.shared);
+        lock->revoked = true;
+        lock->free_at = shared_state_lease_end(l->core->inherited.shared);
         core_status_file_write(l->core);
-        h->client = NULL;
+        lock->client = NULL;
         if (c)
                 core_locks_reject_client(c, API_ERROR_LOCK_LOST, "the lock was revoked");
 }
 
 /* Advances the release of a lock: revokes the lock if its holder is overdue, and kills the processes that
  * remain in the lock's cgroup. Returns true when no program can be using the lock any more. */
-static bool try_release_lock(struct lock_server *l, struct local_lock *h)
+static bool try_release_lock(struct lock_server *l, struct local_lock *lock)
 {
         instant now = instant_now();
         char path[CGROUP_PATH_SIZE];
 
-        if (!h->revoked && (h->client || h->awaiting_reconnect) &&
-            (instant_reached(now, h->deadline) ||
+        if (!lock->revoked && (lock->client || lock->awaiting_reconnect) &&
+            (instant_reached(now, lock->deadline) ||
              instant_reached(now, shared_state_lease_end(l->core->inherited.shared))))
-                revoke_lock(l, h);
-        if (!h->revoked && h->client)
+                revoke_lock(l, lock);
+        if (!lock->revoked && lock->client)
                 return false;
-        lock_cgroup_path(l, h, path);
+        lock_cgroup_path(l, lock, path);
         if (liveness_cgroup_is_populated(path)) {
                 resource_cgroup_kill(path);
                 return false;
         }
-        run_cgroup_remove(l->core->inherited.shared->cgroup_root, h->name);
-        return !h->revoked || instant_reached(now, h->free_at);
+        run_cgroup_remove(l->core->inherited.shared->cgroup_root, lock->name);
+        return !lock->revoked || instant_reached(now, lock->free_at);
 }
 
 static void on_poll_timer(uv_timer_t *timer)
@@ -132,17 +133,17 @@ static void on_poll_timer(uv_timer_t *timer)
         bool more = false;
 
         for (size_t i = 0; i < ARRAY_SIZE(l->held); i++) {
-                struct local_lock *h = &l->held[i];
-                if (h->id && h->stopping && try_release_lock(l, h)) {
-                        struct local_lock over = *h;
-                        log_lock_released(l, h);
-                        *h = (struct local_lock){0};
+                struct local_lock *lock = &l->held[i];
+                if (lock->id && lock->stopping && try_release_lock(l, lock)) {
+                        struct local_lock over = *lock;
+                        log_lock_released(l, lock);
+                        *lock = (struct local_lock){0};
                         shared_group_mark_free(get_lock_shared_memory_entry(l, over.id));
                         core_locks_post_event(l, &over, CLUSTER_EV_STOPPED);
-                } else if (h->id && h->awaiting_reconnect && !h->stopping &&
-                           instant_reached(instant_now(), h->deadline)) {
-                        h->deadline = INSTANT_NEVER;
-                        core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
+                } else if (lock->id && lock->awaiting_reconnect && !lock->stopping &&
+                           instant_reached(instant_now(), lock->deadline)) {
+                        lock->deadline = INSTANT_NEVER;
+                        core_locks_post_event(l, lock, CLUSTER_EV_EPOCH_ENDED);
                 }
         }
         for (size_t i = 0; i < ARRAY_SIZE(l->held); i++)
@@ -164,73 +165,73 @@ static void start_poll_timer(struct lock_server *l)
  * table is full. */
 static struct local_lock *init_lock_entry(struct lock_server *l, const struct cluster_action *a)
 {
-        struct local_lock *h = core_locks_find_held(l, a->lock);
+        struct local_lock *lock = core_locks_find_held(l, a->lock);
 
-        if (!h)
-                h = core_locks_find_held(l, 0);
-        if (h)
-                *h = (struct local_lock){.id = a->lock,
-                                         .epoch = a->epoch,
-                                         .acquired_at = instant_now(),
-                                         .deadline = INSTANT_NEVER};
-        if (h)
-                text_copy(h->name, sizeof(h->name),
+        if (!lock)
+                lock = core_locks_find_held(l, 0);
+        if (lock)
+                *lock = (struct local_lock){.id = a->lock,
+                                            .epoch = a->epoch,
+                                            .acquired_at = instant_now(),
+                                            .deadline = INSTANT_NEVER};
+        if (lock)
+                text_copy(lock->name, sizeof(lock->name),
                           cluster_get_shared_state(l->core->cluster)->ownership[a->group].lock);
-        return h;
+        return lock;
 }
 
 static void grant_lock(struct lock_server *l, const struct cluster_action *a)
 {
         struct shared_state *shared = l->core->inherited.shared;
         struct shared_group *g = get_lock_shared_memory_entry(l, a->lock);
-        struct local_lock *h = init_lock_entry(l, a);
+        struct local_lock *lock = init_lock_entry(l, a);
 
-        if (!h)
+        if (!lock)
                 abort(); /* Cannot happen, because `l->held` has room for every possible lock. */
-        for (h->client = l->first; h->client && strcmp(h->client->name, h->name) != 0;)
-                h->client = h->client->next;
+        for (lock->client = l->first; lock->client && strcmp(lock->client->name, lock->name) != 0;)
+                lock->client = lock->client->next;
         shared->exclusive_data[g - shared->group] = 0;
-        if (!h->client || !shared_group_mark_held(shared, g, a->epoch)) {
-                h->client = NULL; /* The client has gone, or the lock cannot be held in this epoch. */
-                core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
+        if (!lock->client || !shared_group_mark_held(shared, g, a->epoch)) {
+                lock->client = NULL; /* The client has gone, or the lock cannot be held in this epoch. */
+                core_locks_post_event(l, lock, CLUSTER_EV_EPOCH_ENDED);
                 return;
         }
-        core_locks_send_granted(h->client, a->epoch);
-        log_lock_acquired(l, h);
-        core_locks_post_event(l, h, CLUSTER_EV_STARTED);
+        core_locks_send_granted(lock->client, a->epoch);
+        log_lock_acquired(l, lock);
+        core_locks_post_event(l, lock, CLUSTER_EV_STARTED);
 }
 
 static void adopt_lock(struct lock_server *l, const struct cluster_action *a)
 {
-        struct local_lock *h = init_lock_entry(l, a);
+        struct local_lock *lock = init_lock_entry(l, a);
 
-        if (!h)
+        if (!lock)
                 abort();
-        h->awaiting_reconnect = true;
-        h->deadline = instant_add(instant_now(), HOLDER_RECONNECT_TIMEOUT);
-        core_locks_post_event(l, h, CLUSTER_EV_STARTED);
+        lock->awaiting_reconnect = true;
+        lock->deadline = instant_add(instant_now(), HOLDER_RECONNECT_TIMEOUT);
+        core_locks_post_event(l, lock, CLUSTER_EV_STARTED);
         start_poll_timer(l);
 }
 
 static void begin_lock_release(struct lock_server *l, const struct cluster_action *a)
 {
-        struct local_lock *h = core_locks_find_held(l, a->lock);
+        struct local_lock *lock = core_locks_find_held(l, a->lock);
 
         /* The previous haven-core began to release this lock. The program that held the lock may still be
          * running. */
-        if (!h) {
-                h = init_lock_entry(l, a);
-                if (!h)
+        if (!lock) {
+                lock = init_lock_entry(l, a);
+                if (!lock)
                         abort();
-                h->awaiting_reconnect = true;
+                lock->awaiting_reconnect = true;
         }
-        if (h->stopping)
+        if (lock->stopping)
                 return;
-        h->stopping = true;
-        h->deadline = instant_now();
-        if (h->client) {
-                h->deadline = instant_add(h->deadline, span_add(h->client->grace, span_s(1)));
-                core_locks_send_state(h->client, "leaving", "node", NULL);
+        lock->stopping = true;
+        lock->deadline = instant_now();
+        if (lock->client) {
+                lock->deadline = instant_add(lock->deadline, span_add(lock->client->grace, span_s(1)));
+                core_locks_send_state(lock->client, "leaving", "node", NULL);
         }
         start_poll_timer(l);
 }

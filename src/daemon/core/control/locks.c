@@ -84,7 +84,7 @@ static void report_whether_lock_is_wanted(struct lock_server *l, const char *nam
 static void close_client(struct lock_client *c)
 {
         struct lock_server *l = c->locks;
-        struct local_lock *h = c->name[0] ? core_locks_find_held(l, text_hash(c->name)) : NULL;
+        struct local_lock *lock = c->name[0] ? core_locks_find_held(l, text_hash(c->name)) : NULL;
         char name[DOCUMENT_NAME_SIZE];
 
         LL_DELETE(l->first, c);
@@ -95,13 +95,13 @@ static void close_client(struct lock_client *c)
         uv_close((uv_handle_t *)&c->pipe, loop_free_handle_data);
         if (!name[0] || l->closing)
                 return;
-        if (h && h->client == c)
-                h->client = NULL;
+        if (lock && lock->client == c)
+                lock->client = NULL;
         else
-                h = NULL;
+                lock = NULL;
         report_whether_lock_is_wanted(l, name);
-        if (h && !h->stopping)
-                core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
+        if (lock && !lock->stopping)
+                core_locks_post_event(l, lock, CLUSTER_EV_EPOCH_ENDED);
 }
 
 void core_locks_reject_client(struct lock_client *c, enum api_error code, const char *why)
@@ -146,17 +146,17 @@ static void describe_client_process(struct lock_client *c)
  * with which the lock was granted. Returns whether the client holds the lock again. */
 static bool try_reclaim_lock(struct lock_client *c, const char *token)
 {
-        struct local_lock *h = core_locks_find_held(c->locks, text_hash(c->name));
+        struct local_lock *lock = core_locks_find_held(c->locks, text_hash(c->name));
         unsigned long long n = strtoull(token, NULL, 10);
 
-        if (!h || !h->awaiting_reconnect || h->revoked ||
-            n != ((unsigned long long)h->epoch.term << 32 | h->epoch.n))
+        if (!lock || !lock->awaiting_reconnect || lock->revoked ||
+            n != ((unsigned long long)lock->epoch.term << 32 | lock->epoch.n))
                 return false;
-        h->client = c;
-        h->awaiting_reconnect = false;
-        h->deadline = h->stopping ? instant_add(instant_now(), c->grace) : INSTANT_NEVER;
-        core_locks_send_granted(c, h->epoch);
-        if (h->stopping)
+        lock->client = c;
+        lock->awaiting_reconnect = false;
+        lock->deadline = lock->stopping ? instant_add(instant_now(), c->grace) : INSTANT_NEVER;
+        core_locks_send_granted(c, lock->epoch);
+        if (lock->stopping)
                 core_locks_send_state(c, "leaving", "node", NULL);
         return true;
 }
@@ -178,10 +178,10 @@ static void on_cgroup_move_done(void *user, int error)
 static bool may_join_cgroup(const struct lock_client *c, const char *name)
 {
         const struct config *config = c->locks->core->config;
-        const struct local_lock *h = core_locks_find_held(c->locks, text_hash(name));
+        const struct local_lock *lock = core_locks_find_held(c->locks, text_hash(name));
 
         if (name[0] == LOCK_NAME_PREFIX)
-                return h && strcmp(h->name, name) == 0;
+                return lock && strcmp(lock->name, name) == 0;
         for (size_t g = 0; c->uid == 0 && g < config->group_count; g++)
                 if (strcmp(config->group[g].name, name) == 0)
                         return true;
@@ -330,9 +330,9 @@ static const char *lock_owner_name(const struct core *core, const char *name)
 void core_locks_notify_waiters(struct core *core)
 {
         for (struct lock_client *c = core->locks->first; c; c = c->next) {
-                const struct local_lock *h =
+                const struct local_lock *lock =
                         c->name[0] ? core_locks_find_held(core->locks, text_hash(c->name)) : NULL;
-                if (!c->name[0] || (h && h->client == c))
+                if (!c->name[0] || (lock && lock->client == c))
                         continue;
                 const char *node = lock_owner_name(core, c->name + 1);
                 if (strcmp(node, c->reported_holder) == 0)

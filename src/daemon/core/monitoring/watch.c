@@ -126,7 +126,7 @@ static void on_notification(void *user, const struct watch_notification *n)
 {
         struct monitoring *mon = user;
         const struct watch_target *t = n->target;
-        const struct watch_suppression *m;
+        const struct watch_suppression *suppression;
         char name[WATCH_TARGET_NAME_SIZE], text[WATCH_TARGET_TEXT_SIZE + 96], lasted[SPAN_TEXT_SIZE];
         struct watch_time time = monitoring_now();
 
@@ -139,9 +139,11 @@ static void on_notification(void *user, const struct watch_notification *n)
                             t->text);
                 break;
         case ALERT_ACKNOWLEDGED:
-                m = watches_find_suppression(mon->watches, t, SUPPRESSION_ACKNOWLEDGED, time.now);
-                text_format(text, sizeof(text), "by %s%s%s", m ? m->who : "an unknown user",
-                            m && m->text[0] ? ": " : "", m ? m->text : "");
+                suppression = watches_find_suppression(mon->watches, t, SUPPRESSION_ACKNOWLEDGED, time.now);
+                text_format(text, sizeof(text), "by %s%s%s",
+                            suppression ? suppression->who : "an unknown user",
+                            suppression && suppression->text[0] ? ": " : "",
+                            suppression ? suppression->text : "");
                 break;
         case ALERT_DOWN:
         case ALERT_UNKNOWN:
@@ -219,12 +221,12 @@ static void on_evaluation_timer(uv_timer_t *timer)
 
 #define TIME_TOLERANCE_US 100000
 
-static bool read_trap_record(const struct monitoring *mon, const char *name, struct trap_record *ret_history)
+static bool read_trap_record(const struct monitoring *mon, const char *name, struct trap_record *ret_trap)
 {
         const struct alert_record *r =
                 alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, name));
 
-        return r && trap_record_decode(r->bytes, r->size, ret_history) == 0;
+        return r && trap_record_decode(r->bytes, r->size, ret_trap) == 0;
 }
 
 /* Returns whether both records describe the same trap (a check result sent by an outside program). The
@@ -240,17 +242,17 @@ static bool is_same_trap(const struct trap_record *a, const struct trap_record *
 
 /* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
  * that an outside program sends to haven. */
-static void monitoring_record_trap(struct monitoring *mon, const struct watch_check_id *k,
+static void monitoring_record_trap(struct monitoring *mon, const struct watch_check_id *id,
                                    const struct check_result *result)
 {
-        const struct watch_target *t = watches_get_target(mon->watches, k->watched);
+        const struct watch_target *t = watches_get_target(mon->watches, id->watched);
         struct watch_time time = monitoring_now();
         struct trap_record history = {.status = result->detail}, known;
         uint8_t bytes[TRAP_RECORD_SIZE_MAX];
 
         if (result->trap_at.us == 0)
                 return;
-        trap_record_format_name(mon->watches, t, k->check, history.name);
+        trap_record_format_name(mon->watches, t, id->check, history.name);
         text_copy(history.message, sizeof(history.message), result->message ? result->message : "");
         history.wall_us = time.wall_us - span_between(result->trap_at, time.now).us;
         if (read_trap_record(mon, history.name, &known) && is_same_trap(&history, &known))
@@ -263,16 +265,17 @@ static void monitoring_record_trap(struct monitoring *mon, const struct watch_ch
 
 /* Initializes a `trap` check that is starting on this node with the last result that an outside program sent
  * for it, possibly to another node. */
-static void monitoring_restore_trap(struct monitoring *mon, const struct watch_check_id *k)
+static void monitoring_restore_trap(struct monitoring *mon, const struct watch_check_id *id)
 {
-        const struct watch_target *t = watches_get_target(mon->watches, k->watched);
+        const struct watch_target *t = watches_get_target(mon->watches, id->watched);
         struct watch_time time = monitoring_now();
         char name[TRAP_RECORD_NAME_SIZE];
         struct trap_record history;
 
-        if (read_trap_record(mon, trap_record_format_name(mon->watches, t, k->check, name), &history))
-                checker_restore_trap(mon->core->checker, k->id, watch_wall_to_instant(history.wall_us, &time),
-                                     history.status, history.message);
+        if (read_trap_record(mon, trap_record_format_name(mon->watches, t, id->check, name), &history))
+                checker_restore_trap(mon->core->checker, id->id,
+                                     watch_wall_to_instant(history.wall_us, &time), history.status,
+                                     history.message);
 }
 
 /* Erases the saved results of `trap` checks that are no longer configured from the replicated alert state. */

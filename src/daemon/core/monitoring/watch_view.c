@@ -53,15 +53,15 @@ static void fill_watch_status(const struct monitoring *mon, int watch, struct vi
         }
         if (!oldest)
                 return;
-        const struct watch_suppression *m =
+        const struct watch_suppression *suppression =
                 watches_find_suppression(mon->watches, oldest, SUPPRESSION_ACKNOWLEDGED, time.now);
         if (more > 0)
                 text_format(rest, sizeof(rest), "; %d more, see 'haven checks'", more);
-        size_t n = text_format(v->text, sizeof(v->text) - strlen(rest), "%s@%s %s for %s%s%s: %s",
-                               c->service[oldest->service].name, c->host[oldest->host],
-                               state_names[oldest->state],
-                               duration_format(span_between(oldest->since, time.now), age),
-                               m ? ", acknowledged by " : "", m ? m->who : "", oldest->text);
+        size_t n = text_format(
+                v->text, sizeof(v->text) - strlen(rest), "%s@%s %s for %s%s%s: %s",
+                c->service[oldest->service].name, c->host[oldest->host], state_names[oldest->state],
+                duration_format(span_between(oldest->since, time.now), age),
+                suppression ? ", acknowledged by " : "", suppression ? suppression->who : "", oldest->text);
         text_copy(v->text + n, sizeof(v->text) - n, rest);
 }
 
@@ -165,17 +165,19 @@ static json_t *suppressions_to_json(const struct monitoring *mon, const struct w
         json_t *marks = json_array();
 
         for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
-                const struct watch_suppression *m = watches_get_suppression(mon->watches, i);
+                const struct watch_suppression *suppression = watches_get_suppression(mon->watches, i);
                 json_t *one = json_object();
-                set_json_string(one, "kind", suppression_names[m->type]);
-                set_json_string(one, "about", m->about);
-                set_json_string(one, "who", m->who);
-                set_json_string(one, "text", m->text);
+                set_json_string(one, "kind", suppression_names[suppression->type]);
+                set_json_string(one, "about", suppression->about);
+                set_json_string(one, "who", suppression->who);
+                set_json_string(one, "text", suppression->text);
                 json_object_set_new(
                         one, "left_us",
-                        json_integer(m->until.us == INSTANT_NEVER.us
-                                             ? -1
-                                             : span_max(span_between(time->now, m->until), SPAN_ZERO).us));
+                        json_integer(
+                                suppression->until.us == INSTANT_NEVER.us
+                                        ? -1
+                                        : span_max(span_between(time->now, suppression->until), SPAN_ZERO)
+                                                  .us));
                 json_array_append_new(marks, one);
         }
         return marks;
@@ -235,9 +237,9 @@ static void remove_suppressions(struct monitoring *mon, const char *about, const
 static bool has_suppression(const struct monitoring *mon, const struct watch_suppression *mark)
 {
         for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
-                const struct watch_suppression *m = watches_get_suppression(mon->watches, i);
-                if (m->type == mark->type && strcmp(m->about, mark->about) == 0 &&
-                    strcmp(m->text, mark->text) == 0)
+                const struct watch_suppression *suppression = watches_get_suppression(mon->watches, i);
+                if (suppression->type == mark->type && strcmp(suppression->about, mark->about) == 0 &&
+                    strcmp(suppression->text, mark->text) == 0)
                         return true;
         }
         return false;

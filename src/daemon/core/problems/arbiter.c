@@ -35,24 +35,24 @@ static struct ping_target {
         const char *remedy;
 } targets[TARGET_ADDRESSES_MAX];
 
-static void on_reply(void *user, const struct ping_result *a)
+static void on_reply(void *user, const struct ping_result *result)
 {
         struct ping_target *t = user;
         char ip[IP_TEXT_SIZE], rtt[SPAN_TEXT_SIZE], limit[SPAN_TEXT_SIZE];
 
         ip_format(&t->ip, ip);
         t->remedy =
-                a->replied
+                result->replied
                         ? "look for congestion on the route to the target, or replace it in 'arbiter ping' with a host that replies faster"
                         : NULL;
-        if (!a->replied)
+        if (!result->replied)
                 readiness_record_failure(&t->check, instant_now(), &problem_ping_target_unreachable,
                                          "%s does not answer ICMP echo requests", ip);
-        else if (a->rtt.us > t->limit.us)
+        else if (result->rtt.us > t->limit.us)
                 readiness_record_failure(
                         &t->check, instant_now(), &problem_ping_target_unreachable,
                         "%s is too slow as a ping target: its reply took %s, but the arbiter waits only %s",
-                        ip, duration_format(a->rtt, rtt), duration_format(t->limit, limit));
+                        ip, duration_format(result->rtt, rtt), duration_format(t->limit, limit));
         else
                 readiness_record_success(&t->check, instant_now());
 }

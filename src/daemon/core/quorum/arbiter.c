@@ -70,22 +70,22 @@ static bool has_no_carrier_on_any_interface(const struct core *core)
         return known;
 }
 
-static void on_ping_result(void *user, const struct ping_result *a)
+static void on_ping_result(void *user, const struct ping_result *result)
 {
         struct core *core = user;
         char target[IP_TEXT_SIZE], text[120], rtt[SPAN_TEXT_SIZE];
 
         core->pinging = false;
-        if (!a->replied) {
+        if (!result->replied) {
                 deliver_weak_arbiter_vote(
                         core, false, instant_now(),
                         "this node considers itself isolated, because none of the hosts listed in 'arbiter ping' answers its pings");
                 return;
         }
         snprintf(text, sizeof(text), "%s answered a ping in %s",
-                 ip_format(&core->config->arbiter.target[a->target_index], target),
-                 duration_format(a->rtt, rtt));
-        deliver_weak_arbiter_vote(core, true, a->sent_at, text);
+                 ip_format(&core->config->arbiter.target[result->target_index], target),
+                 duration_format(result->rtt, rtt));
+        deliver_weak_arbiter_vote(core, true, result->sent_at, text);
 }
 
 span core_arbiter_ping_timeout(const struct core *core)

@@ -153,7 +153,7 @@ static void start_next_request(struct etcd_arbiter *etcd)
         send_request(etcd, etcd->current.q.type == ARBITER_PROBE ? ETCD_PROBE : ETCD_READ);
 }
 
-void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *q)
+void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *request)
 {
         struct etcd_arbiter *etcd = core->etcd;
         struct etcd_vote_request *next = &etcd->next;
@@ -161,10 +161,10 @@ void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *
 
         next->requested_at = instant_now();
         next->q = witness_from_arbiter_request(
-                q, core->config->node[core->self].name,
+                request, core->config->node[core->self].name,
                 (struct incarnation){.boot = shared->boot, .core = shared->core}, next->document);
         etcd->has_next = true;
-        if (etcd->busy && span_between(etcd->sent, next->requested_at).us > 2 * q->dead.us)
+        if (etcd->busy && span_between(etcd->sent, next->requested_at).us > 2 * request->dead.us)
                 report_unavailable(etcd, ARBITER_FAULT_UNREACHABLE,
                                    "the helper process haven-etcd does not respond");
         if (!etcd->busy)

@@ -125,7 +125,7 @@ static void append_event_line(void *user, const struct view_event *e)
 
 /* Prepares the reply to another node's request for this node's last `count` events. If the events do not fit
  * into EVENT_CHUNKS_MAX chunks, the oldest ones are dropped. */
-static void prepare_events_reply(struct core *core, struct outgoing_events_reply *a, uint32_t number,
+static void prepare_events_reply(struct core *core, struct outgoing_events_reply *reply, uint32_t number,
                                  int count)
 {
         struct line_buffer l = {0};
@@ -138,41 +138,41 @@ static void prepare_events_reply(struct core *core, struct outgoing_events_reply
                 l.n -= (size_t)(from + 1 - l.text);
                 memmove(l.text, from + 1, l.n);
         }
-        free(a->text);
-        *a = (struct outgoing_events_reply){.number = number, .n = l.n, .text = l.text};
-        a->chunks = (uint16_t)(l.n == 0 ? 1 : (l.n + EVENT_CHUNK_SIZE_MAX - 1) / EVENT_CHUNK_SIZE_MAX);
+        free(reply->text);
+        *reply = (struct outgoing_events_reply){.number = number, .n = l.n, .text = l.text};
+        reply->chunks = (uint16_t)(l.n == 0 ? 1 : (l.n + EVENT_CHUNK_SIZE_MAX - 1) / EVENT_CHUNK_SIZE_MAX);
 }
 
 static void handle_events_request(struct core *core, int node, struct reader *r)
 {
-        struct outgoing_events_reply *a = &core->event_collector->outgoing[node];
+        struct outgoing_events_reply *reply = &core->event_collector->outgoing[node];
         uint32_t number = reader_get_u32(r);
         uint16_t count = reader_get_u16(r), first_missing = reader_get_u16(r), pieces = reader_get_u16(r);
 
         if (r->failed || number == 0)
                 return;
-        if (a->number != number)
-                prepare_events_reply(core, a, number, count);
-        a->first_missing = first_missing < a->chunks ? first_missing : 0;
-        a->due = pieces == 0 || first_missing < pieces;
-        if (a->next < a->first_missing)
-                a->next = a->first_missing;
+        if (reply->number != number)
+                prepare_events_reply(core, reply, number, count);
+        reply->first_missing = first_missing < reply->chunks ? first_missing : 0;
+        reply->due = pieces == 0 || first_missing < pieces;
+        if (reply->next < reply->first_missing)
+                reply->next = reply->first_missing;
 }
 
-static void encode_reply_chunk(struct outgoing_events_reply *a, struct writer *w)
+static void encode_reply_chunk(struct outgoing_events_reply *reply, struct writer *w)
 {
-        size_t at = (size_t)a->next * EVENT_CHUNK_SIZE_MAX;
+        size_t at = (size_t)reply->next * EVENT_CHUNK_SIZE_MAX;
 
         writer_put_u8(w, PIGGYBACK_EVENTS_REPLY);
-        writer_put_u32(w, a->number);
-        writer_put_u16(w, a->next);
-        writer_put_u16(w, a->chunks);
-        writer_put_bytes(w, a->text + at,
-                         a->n - at < EVENT_CHUNK_SIZE_MAX ? a->n - at : EVENT_CHUNK_SIZE_MAX);
-        if (++a->next == a->chunks) {
-                a->next = a->first_missing;
+        writer_put_u32(w, reply->number);
+        writer_put_u16(w, reply->next);
+        writer_put_u16(w, reply->chunks);
+        writer_put_bytes(w, reply->text + at,
+                         reply->n - at < EVENT_CHUNK_SIZE_MAX ? reply->n - at : EVENT_CHUNK_SIZE_MAX);
+        if (++reply->next == reply->chunks) {
+                reply->next = reply->first_missing;
                 /* All chunks have been sent once. Wait until the requester reports which ones are missing. */
-                a->due = false;
+                reply->due = false;
         }
 }
 
@@ -342,9 +342,9 @@ void core_collect_cluster_events(void *user, int count, struct api_reply *reply)
 
 /* --- Data attached to heartbeats --- */
 
-static bool write_pending_events_request(const struct event_collector *g, int node, struct writer *w)
+static bool write_pending_events_request(const struct event_collector *collector, int node, struct writer *w)
 {
-        const struct events_request *request = g->request;
+        const struct events_request *request = collector->request;
 
         if (!request || !request->answer[node].wanted || request->answer[node].complete)
                 return false;
@@ -352,11 +352,11 @@ static bool write_pending_events_request(const struct event_collector *g, int no
         return true;
 }
 
-static bool write_next_events_chunk(struct event_collector *g, int node, struct writer *w)
+static bool write_next_events_chunk(struct event_collector *collector, int node, struct writer *w)
 {
-        if (!g->outgoing[node].due)
+        if (!collector->outgoing[node].due)
                 return false;
-        encode_reply_chunk(&g->outgoing[node], w);
+        encode_reply_chunk(&collector->outgoing[node], w);
         return true;
 }
 
@@ -380,16 +380,16 @@ static bool write_piggyback(struct core *core, int type, int node, struct writer
 size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size)
 {
         struct core *core = user;
-        struct event_collector *g = core->event_collector;
+        struct event_collector *collector = core->event_collector;
         struct writer w;
         size_t n = 0;
 
         /* A heartbeat carries only one piggybacked message. Try the message types in rotation, so that a long
          * transfer of one type does not block the others. */
         for (int i = 0; i < PIGGYBACK_TYPE_COUNT && n == 0; i++) {
-                int type = g->next_type[node];
+                int type = collector->next_type[node];
 
-                g->next_type[node] = (uint8_t)((type + 1) % PIGGYBACK_TYPE_COUNT);
+                collector->next_type[node] = (uint8_t)((type + 1) % PIGGYBACK_TYPE_COUNT);
                 if (type == PIGGYBACK_ALERT_STATE) {
                         n = core_alert_state_write(core, node, bytes, size);
                         continue;
@@ -438,15 +438,15 @@ int core_event_collector_open(struct core *core)
 
 void core_event_collector_close(struct core *core)
 {
-        struct event_collector *g = core->event_collector;
+        struct event_collector *collector = core->event_collector;
 
-        if (!g)
+        if (!collector)
                 return;
         core_database_close();
-        if (g->request)
-                send_merged_events(g->request);
+        if (collector->request)
+                send_merged_events(collector->request);
         for (int i = 0; i < NODES_MAX; i++)
-                free(g->outgoing[i].text);
-        free(g);
+                free(collector->outgoing[i].text);
+        free(collector);
         core->event_collector = NULL;
 }

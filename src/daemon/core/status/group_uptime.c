@@ -32,7 +32,7 @@ static uint64_t start_record_key(const char *group, const char *node)
         return alert_state_key(ALERT_RECORD_GROUP_PLACEMENT, name);
 }
 
-static bool read_start_record(const struct alert_record *r, struct start_record *ret_place)
+static bool read_start_record(const struct alert_record *r, struct start_record *ret_record)
 {
         struct reader in;
 
@@ -40,11 +40,11 @@ static bool read_start_record(const struct alert_record *r, struct start_record 
                 return false;
         reader_init(&in, r->bytes, r->size);
         uint8_t version = reader_get_u8(&in);
-        reader_get_text(&in, ret_place->group, sizeof(ret_place->group));
-        reader_get_text(&in, ret_place->node, sizeof(ret_place->node));
-        ret_place->epoch.term = reader_get_u32(&in);
-        ret_place->epoch.n = reader_get_u32(&in);
-        ret_place->wall_us = (int64_t)reader_get_u64(&in);
+        reader_get_text(&in, ret_record->group, sizeof(ret_record->group));
+        reader_get_text(&in, ret_record->node, sizeof(ret_record->node));
+        ret_record->epoch.term = reader_get_u32(&in);
+        ret_record->epoch.n = reader_get_u32(&in);
+        ret_record->wall_us = (int64_t)reader_get_u64(&in);
         return !in.failed && version == RECORD_VERSION;
 }
 
@@ -67,13 +67,13 @@ static void write_start_record(struct monitoring *mon, const struct start_record
 }
 
 static bool find_start_record(const struct core *core, int group, int node, struct epoch epoch,
-                              struct start_record *ret_place)
+                              struct start_record *ret_record)
 {
         uint64_t key = start_record_key(core->config->group[group].name, core->config->node[node].name);
 
         return core->monitoring &&
-               read_start_record(alert_state_get(core->monitoring->alert_state, key), ret_place) &&
-               epoch_equal(ret_place->epoch, epoch);
+               read_start_record(alert_state_get(core->monitoring->alert_state, key), ret_record) &&
+               epoch_equal(ret_record->epoch, epoch);
 }
 
 int64_t core_group_start_time(const struct core *core, int group, int node, struct epoch epoch)

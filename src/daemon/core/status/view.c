@@ -365,11 +365,11 @@ static void fill_quorum_status(struct core *core, instant now, struct view *v)
                 text_copy(v->promise, sizeof(v->promise), VIEW_SPLIT_BRAIN_WARNING);
 }
 
-static void describe_delay_cause(struct core *core, const struct cluster_tuning_status *p, char *text,
+static void describe_delay_cause(struct core *core, const struct cluster_tuning_status *tuning, char *text,
                                  size_t size)
 {
-        const struct delay_summary *w = &p->worst;
-        const char *at = core->config->node[p->measured_by].name;
+        const struct delay_summary *w = &tuning->worst;
+        const char *at = core->config->node[tuning->measured_by].name;
         char late[SPAN_TEXT_SIZE];
         struct view_link link;
 
@@ -379,10 +379,10 @@ static void describe_delay_cause(struct core *core, const struct cluster_tuning_
         } else if (w->source == DELAY_SOURCE_ARBITER) {
                 snprintf(text, size, "the arbiter took %s to respond to %s", late, at);
         } else if (w->source < core->config->link_count && w->node < core->config->node_count) {
-                if (p->measured_by == core->self)
+                if (tuning->measured_by == core->self)
                         set_link_name(core, w->node, w->source, &link);
                 else
-                        config_link_name(core->config, w->source, p->measured_by, w->node, link.name);
+                        config_link_name(core->config, w->source, tuning->measured_by, w->node, link.name);
                 snprintf(text, size, "a heartbeat from %s to %s was %s late on %s",
                          core->config->node[w->node].name, at, late, link.name);
         }

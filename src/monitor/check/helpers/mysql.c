@@ -117,33 +117,34 @@ static void trust_system_certificates(void)
         mysql_options(mysql, MYSQL_OPT_SSL_CAPATH, "/etc/ssl/certs");
 }
 
-static void log_in(const struct sql_probe_settings *l)
+static void log_in(const struct sql_probe_settings *settings)
 {
         MYSQL *done = NULL;
-        my_bool yes = 1, verify = l->verify != NULL;
+        my_bool yes = 1, verify = settings->verify != NULL;
         /* If the certificate must be verified, connect by host name, because the library compares the
          * certificate with the `host` argument. */
-        const char *host = verify ? l->verify : l->address;
+        const char *host = verify ? settings->verify : settings->address;
         unsigned off = 0, tcp = MYSQL_PROTOCOL_TCP;
 
         mysql_options(mysql, MYSQL_OPT_NONBLOCK, 0);
         mysql_options(mysql, MYSQL_OPT_PROTOCOL, &tcp);
         /* Disable LOAD DATA LOCAL, with which a malicious server could read files on this machine. */
         mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off);
-        if (l->source != NULL)
-                mysql_options(mysql, MYSQL_OPT_BIND, l->source);
+        if (settings->source != NULL)
+                mysql_options(mysql, MYSQL_OPT_BIND, settings->source);
         /* Set this option even if TLS is off. MariaDB Connector/C 3.4 verifies certificates by default, and
          * would then insist on TLS. */
         mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
-        if (l->tls) {
+        if (settings->tls) {
                 mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);
-                if (verify && l->ca == NULL)
+                if (verify && settings->ca == NULL)
                         trust_system_certificates();
                 else
-                        mysql_options(mysql, MYSQL_OPT_SSL_CA, l->ca);
+                        mysql_options(mysql, MYSQL_OPT_SSL_CA, settings->ca);
         }
-        for (int wanted = mysql_real_connect_start(&done, mysql, host, l->user, l->password, l->database,
-                                                   (unsigned)atoi(l->port), NULL, 0);
+        for (int wanted =
+                     mysql_real_connect_start(&done, mysql, host, settings->user, settings->password,
+                                              settings->database, (unsigned)atoi(settings->port), NULL, 0);
              wanted != 0;)
                 wanted = mysql_real_connect_cont(&done, mysql, wait_for_socket(wanted));
         if (done == NULL)

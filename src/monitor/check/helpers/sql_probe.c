@@ -137,14 +137,14 @@ void sql_probe_exit(enum probe_reason reason, const char *format, ...)
         exit(SQL_PROBE_EXIT_BASE + (int)reason);
 }
 
-void sql_probe_evaluate_and_exit(const struct sql_probe_settings *l, const char *value)
+void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, const char *value)
 {
-        if (l->expect == NULL)
+        if (settings->expect == NULL)
                 sql_probe_exit(REASON_OK, value == NULL || value[0] == '\0' ? "%.*s" : "'%.*s'",
                                value == NULL ? 0 : probe_utf8_prefix_length(value, 100),
                                value == NULL ? "" : value);
         if (value == NULL)
                 sql_probe_exit(REASON_MISMATCH, "the query returned no rows");
-        sql_probe_exit(pattern_matches(l->expect, value, strlen(value)) ? REASON_OK : REASON_MISMATCH,
+        sql_probe_exit(pattern_matches(settings->expect, value, strlen(value)) ? REASON_OK : REASON_MISMATCH,
                        "'%.*s'", probe_utf8_prefix_length(value, 100), value);
 }

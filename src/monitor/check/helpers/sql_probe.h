@@ -50,4 +50,4 @@ _Noreturn void sql_probe_exit(enum probe_reason reason, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Evaluates the query result and exits. `value` is the first column of the first row, or NULL if there are no
  * rows. */
-_Noreturn void sql_probe_evaluate_and_exit(const struct sql_probe_settings *l, const char *value);
+_Noreturn void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, const char *value);

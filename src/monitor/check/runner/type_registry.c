@@ -25,7 +25,7 @@ static const struct {
 };
 
 int probe_find_plugin_ops(const struct config_check *check, const char *object_dir,
-                          const struct probe_ops **ret_kind)
+                          const struct probe_ops **ret_ops)
 {
         enum check_type kind = check->type;
         static bool complained[CHECK_TYPE_COUNT];
@@ -35,8 +35,8 @@ int probe_find_plugin_ops(const struct config_check *check, const char *object_d
         snprintf(path, sizeof(path), "%s/haven-check-%s.so", object_dir, probe_implementations[kind].plugin);
         snprintf(symbol, sizeof(symbol), "probe_%s", config_check_type_name(kind));
         object = dlopen(path, RTLD_NOW | RTLD_LOCAL); /* Returns the same handle if already loaded. */
-        *ret_kind = object == NULL ? NULL : dlsym(object, symbol);
-        if (*ret_kind != NULL)
+        *ret_ops = object == NULL ? NULL : dlsym(object, symbol);
+        if (*ret_ops != NULL)
                 return 0;
         if (!complained[kind])
                 log_error(
@@ -46,25 +46,24 @@ int probe_find_plugin_ops(const struct config_check *check, const char *object_d
         return -ELIBACC;
 }
 
-int probe_find_ops(const struct config_check *check, const char *object_dir,
-                   const struct probe_ops **ret_kind)
+int probe_find_ops(const struct config_check *check, const char *object_dir, const struct probe_ops **ret_ops)
 {
         const struct probe_ops *builtin = probe_implementations[check->type].builtin;
 
         if (builtin == &probe_none || (builtin->supports != NULL && !builtin->supports(check)))
-                return probe_find_plugin_ops(check, object_dir, ret_kind);
-        *ret_kind = builtin;
+                return probe_find_plugin_ops(check, object_dir, ret_ops);
+        *ret_ops = builtin;
         return 0;
 }
 
-int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_kind)
+int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_ops)
 {
         static bool complained;
         void *object;
 
         object = dlopen(PATH_FORMAT("%s/haven-check-dns.so", object_dir), RTLD_NOW | RTLD_LOCAL);
-        *ret_kind = object == NULL ? NULL : dlsym(object, "lookup_names");
-        if (*ret_kind != NULL)
+        *ret_ops = object == NULL ? NULL : dlsym(object, "lookup_names");
+        if (*ret_ops != NULL)
                 return 0;
         if (!complained)
                 log_error(

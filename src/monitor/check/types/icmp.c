@@ -248,26 +248,26 @@ static void set_source_address(struct msghdr *m, void *bytes, const struct ip *s
         memcpy(CMSG_DATA(c), six ? (void *)&v6 : (void *)&v4, six ? sizeof(v6) : sizeof(v4));
 }
 
-static void build_echo_request(struct packet_batch *o, int i, const struct probe *p)
+static void build_echo_request(struct packet_batch *batch, int i, const struct probe *p)
 {
         static char zeros[PAYLOAD_SIZE_MAX];
         bool six = p->check->ip.family == AF_INET6;
-        struct msghdr *m = &o->header[i].msg_hdr;
+        struct msghdr *m = &batch->header[i].msg_hdr;
 
-        o->echo[i] = (struct echo_message){.type = six ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
-                                           .id = p->icmp->id,
-                                           .sequence = htons((uint16_t)p->sent),
-                                           .slot = p->slot,
-                                           .number = (uint32_t)p->sent,
-                                           .secret = p->secret};
+        batch->echo[i] = (struct echo_message){.type = six ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
+                                               .id = p->icmp->id,
+                                               .sequence = htons((uint16_t)p->sent),
+                                               .slot = p->slot,
+                                               .number = (uint32_t)p->sent,
+                                               .secret = p->secret};
         if (!six)
-                o->echo[i].checksum = icmp_checksum(&o->echo[i], sizeof(o->echo[i]));
-        o->part[i][0] = (struct iovec){&o->echo[i], sizeof(o->echo[i])};
-        o->part[i][1] = (struct iovec){zeros, (size_t)p->check->icmp.size - ECHO_PAYLOAD_HEADER_SIZE};
-        *m = (struct msghdr){.msg_iov = o->part[i], .msg_iovlen = 2, .msg_name = &o->to[i]};
-        m->msg_namelen = ip_to_sockaddr(&p->check->ip, 0, &o->to[i]);
+                batch->echo[i].checksum = icmp_checksum(&batch->echo[i], sizeof(batch->echo[i]));
+        batch->part[i][0] = (struct iovec){&batch->echo[i], sizeof(batch->echo[i])};
+        batch->part[i][1] = (struct iovec){zeros, (size_t)p->check->icmp.size - ECHO_PAYLOAD_HEADER_SIZE};
+        *m = (struct msghdr){.msg_iov = batch->part[i], .msg_iovlen = 2, .msg_name = &batch->to[i]};
+        m->msg_namelen = ip_to_sockaddr(&p->check->ip, 0, &batch->to[i]);
         if (p->check->source.family == p->check->ip.family)
-                set_source_address(m, o->control[i].bytes, &p->check->source);
+                set_source_address(m, batch->control[i].bytes, &p->check->source);
 }
 
 /* Removes the first probe from the send queue and returns it. */

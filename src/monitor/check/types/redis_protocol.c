@@ -15,38 +15,38 @@ static bool set_probe_result(struct probe_result *result, enum probe_reason reas
 
 /* Evaluates one line of the Redis response without its CRLF. Returns true if the line decides the check's
  * result, which is then stored in `result`. */
-static bool evaluate_response_line(struct redis_response_parser *a, const char *line,
+static bool evaluate_response_line(struct redis_response_parser *parser, const char *line,
                                    struct probe_result *result)
 {
-        if (a->awaiting_auth && strcmp(line, "+OK") == 0) {
-                a->awaiting_auth = false;
+        if (parser->awaiting_auth && strcmp(line, "+OK") == 0) {
+                parser->awaiting_auth = false;
                 return false;
         }
-        if (!a->awaiting_auth && strcmp(line, "+PONG") == 0)
+        if (!parser->awaiting_auth && strcmp(line, "+PONG") == 0)
                 return set_probe_result(result, REASON_OK, "");
         if (line[0] == '-' &&
-            (a->awaiting_auth || text_starts_with(line, "-NOAUTH") || text_starts_with(line, "-NOPERM")))
+            (parser->awaiting_auth || text_starts_with(line, "-NOAUTH") || text_starts_with(line, "-NOPERM")))
                 return set_probe_result(result, REASON_DENIED, line + 1);
         if (line[0] == '-')
                 return set_probe_result(result, REASON_MISMATCH, line + 1);
         return set_probe_result(result, REASON_BAD_RESPONSE, "not a Redis response");
 }
 
-bool redis_parse_response(struct redis_response_parser *a, const char *bytes, size_t n,
+bool redis_parse_response(struct redis_response_parser *parser, const char *bytes, size_t n,
                           struct probe_result *ret_result)
 {
         for (size_t i = 0; i < n; i++) {
                 if (bytes[i] == '\0')
                         return set_probe_result(ret_result, REASON_BAD_RESPONSE, "not a Redis response");
-                if (a->n == REDIS_LINE_MAX)
+                if (parser->n == REDIS_LINE_MAX)
                         return set_probe_result(ret_result, REASON_BAD_RESPONSE,
                                                 "a response line is too long");
-                a->line[a->n++] = bytes[i];
-                if (bytes[i] != '\n' || a->n < 2 || a->line[a->n - 2] != '\r')
+                parser->line[parser->n++] = bytes[i];
+                if (bytes[i] != '\n' || parser->n < 2 || parser->line[parser->n - 2] != '\r')
                         continue;
-                a->line[a->n - 2] = '\0';
-                a->n = 0;
-                if (evaluate_response_line(a, a->line, ret_result))
+                parser->line[parser->n - 2] = '\0';
+                parser->n = 0;
+                if (evaluate_response_line(parser, parser->line, ret_result))
                         return true;
         }
         return false;

@@ -26,5 +26,5 @@ struct redis_response_parser {
 
 /* Parses the next bytes of the response. Returns true when the result is in `ret_result`; nothing more needs
  * to be read then. */
-bool redis_parse_response(struct redis_response_parser *a, const char *bytes, size_t n,
+bool redis_parse_response(struct redis_response_parser *parser, const char *bytes, size_t n,
                           struct probe_result *ret_result);

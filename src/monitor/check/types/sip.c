@@ -81,18 +81,18 @@ static size_t format_options_request(const struct probe *p, const struct ip *fro
 
 /* Evaluates a response, stores the result in `result` and returns true. Returns false if the response must be
  * ignored, because it is provisional (1xx) or belongs to another request. */
-static bool evaluate_response(const struct probe *p, const struct sip_response *a,
+static bool evaluate_response(const struct probe *p, const struct sip_response *response,
                               struct probe_result *result)
 {
-        if (!a->matches_request || a->status < 200)
+        if (!response->matches_request || response->status < 200)
                 return false;
-        if (status_code_is_accepted(&p->check->sip.status, a->status)) {
+        if (status_code_is_accepted(&p->check->sip.status, response->status)) {
                 result->reason = REASON_OK;
-                probe_set_message(result, "%d %s", a->status, a->phrase);
+                probe_set_message(result, "%d %s", response->status, response->phrase);
         } else {
                 result->reason = REASON_BAD_STATUS;
-                result->detail = a->status;
-                probe_set_message(result, "%s", a->phrase);
+                result->detail = response->status;
+                probe_set_message(result, "%s", response->phrase);
         }
         return true;
 }

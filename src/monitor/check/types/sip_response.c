@@ -52,7 +52,7 @@ static bool via_header_has_branch(struct text_slice via, const char *branch)
         return false;
 }
 
-static bool parse_status_line(const char *line, size_t n, struct sip_response *a)
+static bool parse_status_line(const char *line, size_t n, struct sip_response *response)
 {
         size_t at = strlen(SIP_VERSION_PREFIX);
         int status = 0;
@@ -67,8 +67,8 @@ static bool parse_status_line(const char *line, size_t n, struct sip_response *a
         if (status < 100 || status > 699 || (at < n && line[at] != ' '))
                 return false;
         struct text_slice phrase = trim_slice(line + at, n - at);
-        snprintf(a->phrase, sizeof(a->phrase), "%.*s", (int)phrase.n, phrase.start);
-        a->status = status;
+        snprintf(response->phrase, sizeof(response->phrase), "%.*s", (int)phrase.n, phrase.start);
+        response->status = status;
         return true;
 }
 

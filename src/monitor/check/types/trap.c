@@ -69,11 +69,11 @@ static struct ip unmap_ipv4_address(const struct ip *ip)
         return four;
 }
 
-static bool trap_matches_check(const struct trap *t, const struct ip *from, const struct trap_listener *h,
-                               const struct config_check *c)
+static bool trap_matches_check(const struct trap *t, const struct ip *from,
+                               const struct trap_listener *listener, const struct config_check *c)
 {
-        if (c->port != h->port || (c->source.family != 0) != (h->source.family != 0) ||
-            (c->source.family != 0 && !ip_equal(&c->source, &h->source)))
+        if (c->port != listener->port || (c->source.family != 0) != (listener->source.family != 0) ||
+            (c->source.family != 0 && !ip_equal(&c->source, &listener->source)))
                 return false;
         if (c->ip.family != 0 && !ip_equal(&c->ip, from))
                 return false;
@@ -84,14 +84,14 @@ static bool trap_matches_check(const struct trap *t, const struct ip *from, cons
         return strcmp(c->trap.group, t->group) == 0 && strcmp(c->trap.service, t->service) == 0;
 }
 
-static void on_trap(struct trap_listener *h, const char *bytes, size_t n, const struct ip *from)
+static void on_trap(struct trap_listener *listener, const char *bytes, size_t n, const struct ip *from)
 {
         struct trap trap;
 
         if (trap_parse(bytes, n, &trap) != 0)
                 return;
-        for (struct trap_state *t = h->traps->states; t != NULL; t = t->next) {
-                if (!trap_matches_check(&trap, from, h, t->check))
+        for (struct trap_state *t = listener->traps->states; t != NULL; t = t->next) {
+                if (!trap_matches_check(&trap, from, listener, t->check))
                         continue;
                 t->received = true;
                 t->received_at = instant_now();
@@ -103,21 +103,21 @@ static void on_trap(struct trap_listener *h, const char *bytes, size_t n, const 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         static char bytes[TRAP_SIZE_MAX];
-        struct trap_listener *h = poll->data;
+        struct trap_listener *listener = poll->data;
 
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
         for (int i = 0; i < TRAPS_PER_ITERATION; i++) {
                 struct sockaddr_storage peer = {0};
                 socklen_t size = sizeof(peer);
                 struct ip from;
-                ssize_t n =
-                        recvfrom(h->fd, bytes, sizeof(bytes), MSG_DONTWAIT, (struct sockaddr *)&peer, &size);
+                ssize_t n = recvfrom(listener->fd, bytes, sizeof(bytes), MSG_DONTWAIT,
+                                     (struct sockaddr *)&peer, &size);
 
                 if (n == -1)
                         return;
                 ip_from_sockaddr((struct sockaddr *)&peer, &from);
                 from = unmap_ipv4_address(&from);
-                on_trap(h, bytes, (size_t)n, &from);
+                on_trap(listener, bytes, (size_t)n, &from);
         }
 }
 
@@ -144,10 +144,10 @@ static int open_trap_socket(uint16_t port, const struct ip *source)
         return take_fd(&fd);
 }
 
-static bool listener_serves_check(const struct trap_listener *h, const struct config_check *c)
+static bool listener_serves_check(const struct trap_listener *listener, const struct config_check *c)
 {
-        return h != NULL && h->port == c->port && h->source.family == c->source.family &&
-               (h->source.family == 0 || ip_equal(&h->source, &c->source));
+        return listener != NULL && listener->port == c->port && listener->source.family == c->source.family &&
+               (listener->source.family == 0 || ip_equal(&listener->source, &c->source));
 }
 
 static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const struct config_check *c)
@@ -183,13 +183,13 @@ static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const str
         return 0;
 }
 
-static void free_listener(struct trap_listener *h)
+static void free_listener(struct trap_listener *listener)
 {
-        if (h == NULL)
+        if (listener == NULL)
                 return;
-        uv_poll_stop(&h->poll);
-        close(h->fd);
-        uv_close((uv_handle_t *)&h->poll, loop_free_handle_data);
+        uv_poll_stop(&listener->poll);
+        close(listener->fd);
+        uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
 }
 
 /* --- Probes --- */

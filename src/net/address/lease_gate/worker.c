@@ -211,7 +211,7 @@ static void destroy_worker(struct gate_worker *g)
 }
 
 int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
-                    struct gate_worker **ret_ahead)
+                    struct gate_worker **ret_worker)
 {
         struct gate_worker *g = calloc(1, sizeof(*g));
 
@@ -237,7 +237,7 @@ int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS]
                 destroy_worker(g);
                 return r;
         }
-        *ret_ahead = g;
+        *ret_worker = g;
         return 0;
 }
 

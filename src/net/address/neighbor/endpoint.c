@@ -62,7 +62,7 @@ void neighbor_receive_pending(struct neighbor_endpoint *endpoint)
 
 int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
                           const struct neighbor_interface *place, const struct ip *ip,
-                          neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_wire)
+                          neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_endpoint)
 {
         struct neighbor_endpoint *endpoint = calloc(1, sizeof(*endpoint));
 
@@ -83,7 +83,7 @@ int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener 
                 free(endpoint);
                 return r;
         }
-        *ret_wire = endpoint;
+        *ret_endpoint = endpoint;
         return 0;
 }
 

@@ -39,7 +39,7 @@ struct neighbor_listener;
  * Both must outlive the endpoint. Returns 0 or a negative errno. */
 int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
                           const struct neighbor_interface *place, const struct ip *ip,
-                          neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_wire);
+                          neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_endpoint);
 /* Frees the endpoint, after which `on_heard` is not called again. Accepts NULL. */
 void neighbor_endpoint_free(struct neighbor_endpoint *endpoint);
 

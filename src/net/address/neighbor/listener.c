@@ -70,29 +70,30 @@ static void update_socket_filter(const struct neighbor_listener *listener)
         claimed.count = many && listener->active_count > 0 ? listener->count : 0;
         asking.count = many && listener->listen_all_count > 0 ? listener->count : 0;
         for (size_t i = 0; !many && i < BUCKET_COUNT; i++)
-                for (const struct neighbor_subscription *e = listener->bucket[i]; e; e = e->next) {
-                        if (e->mode != NEIGHBOR_LISTEN_NONE)
-                                claimed.key[claimed.count++] = socket_filter_address_key(&e->ip);
-                        if (e->mode == NEIGHBOR_LISTEN_ALL)
-                                asking.key[asking.count++] = socket_filter_address_key(&e->ip);
+                for (const struct neighbor_subscription *sub = listener->bucket[i]; sub; sub = sub->next) {
+                        if (sub->mode != NEIGHBOR_LISTEN_NONE)
+                                claimed.key[claimed.count++] = socket_filter_address_key(&sub->ip);
+                        if (sub->mode == NEIGHBOR_LISTEN_ALL)
+                                asking.key[asking.count++] = socket_filter_address_key(&sub->ip);
                 }
         (void)socket_filter_attach(listener->fd, listener->family, &claimed, &asking);
 }
 
-static bool subscription_matches(const struct neighbor_subscription *e, const struct neighbor_packet *packet)
+static bool subscription_matches(const struct neighbor_subscription *sub,
+                                 const struct neighbor_packet *packet)
 {
-        if (e->mode == NEIGHBOR_LISTEN_ALL)
-                return ip_equal(&packet->subject, &e->ip) || ip_equal(&packet->to, &e->ip);
-        return e->mode == NEIGHBOR_LISTEN_CLAIMS && ip_equal(&packet->subject, &e->ip);
+        if (sub->mode == NEIGHBOR_LISTEN_ALL)
+                return ip_equal(&packet->subject, &sub->ip) || ip_equal(&packet->to, &sub->ip);
+        return sub->mode == NEIGHBOR_LISTEN_CLAIMS && ip_equal(&packet->subject, &sub->ip);
 }
 
 static void dispatch_to_bucket(struct neighbor_listener *listener, struct neighbor_subscription *first,
                                const struct neighbor_packet *packet)
 {
-        for (struct neighbor_subscription *e = first; e; e = listener->cursor) {
-                listener->cursor = e->next;
-                if (subscription_matches(e, packet))
-                        e->on_packet(e->user, packet);
+        for (struct neighbor_subscription *sub = first; sub; sub = listener->cursor) {
+                listener->cursor = sub->next;
+                if (subscription_matches(sub, packet))
+                        sub->on_packet(sub->user, packet);
         }
 }
 
@@ -179,13 +180,13 @@ static struct neighbor_listener *find_listener(struct neighbor_listener *all, un
 }
 
 int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
-                                struct neighbor_subscription *e)
+                                struct neighbor_subscription *sub)
 {
-        struct neighbor_listener *listener = find_listener(*all, ifindex, e->ip.family);
-        uint32_t ip = socket_filter_address_key(&e->ip);
+        struct neighbor_listener *listener = find_listener(*all, ifindex, sub->ip.family);
+        uint32_t ip = socket_filter_address_key(&sub->ip);
 
         if (!listener) {
-                int r = open_listener(loop, all, ifindex, e->ip.family);
+                int r = open_listener(loop, all, ifindex, sub->ip.family);
                 if (r < 0)
                         return r;
                 listener = *all;
@@ -193,11 +194,11 @@ int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all,
         bool wider = ip < listener->lowest || ip > listener->highest;
         listener->lowest = ip < listener->lowest ? ip : listener->lowest;
         listener->highest = ip > listener->highest ? ip : listener->highest;
-        e->listener = listener;
-        e->mode = NEIGHBOR_LISTEN_NONE;
-        e->multicast_fd = -1;
-        e->next = *hash_bucket(listener, &e->ip);
-        *hash_bucket(listener, &e->ip) = e;
+        sub->listener = listener;
+        sub->mode = NEIGHBOR_LISTEN_NONE;
+        sub->multicast_fd = -1;
+        sub->next = *hash_bucket(listener, &sub->ip);
+        *hash_bucket(listener, &sub->ip) = sub;
         listener->count++;
         if (listener->count == FILTER_ADDRESSES_MAX + 1 ||
             (listener->count > FILTER_ADDRESSES_MAX && wider && listener->active_count > 0))
@@ -205,10 +206,10 @@ int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all,
         return 0;
 }
 
-static bool set_multicast_membership(const struct neighbor_subscription *e, int fd, int option)
+static bool set_multicast_membership(const struct neighbor_subscription *sub, int fd, int option)
 {
-        struct ip group = ndp_solicited_node(&e->ip);
-        struct ipv6_mreq request = {.ipv6mr_interface = e->listener->ifindex};
+        struct ip group = ndp_solicited_node(&sub->ip);
+        struct ipv6_mreq request = {.ipv6mr_interface = sub->listener->ifindex};
 
         memcpy(&request.ipv6mr_multiaddr, group.bytes, sizeof(request.ipv6mr_multiaddr));
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
@@ -217,41 +218,41 @@ static bool set_multicast_membership(const struct neighbor_subscription *e, int 
 /* A failure to join the multicast group is ignored. A host that already has the address sends its reply to
  * the all-nodes group, so that reply still arrives. Only a simultaneous probe by another host would be
  * missed. */
-void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early)
+void neighbor_listener_join_multicast(struct neighbor_subscription *sub, bool early)
 {
-        struct neighbor_listener *listener = e->listener;
+        struct neighbor_listener *listener = sub->listener;
 
         if (early && listener->joined_group_count >= EARLY_PROBE_MULTICAST_GROUPS_MAX)
                 return;
-        for (size_t i = 0; e->multicast_fd == -1 && i < MULTICAST_SOCKETS_MAX; i++) {
+        for (size_t i = 0; sub->multicast_fd == -1 && i < MULTICAST_SOCKETS_MAX; i++) {
                 if (i == listener->multicast_fd_count) {
                         listener->multicast_fd[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
                         if (listener->multicast_fd[i] == -1)
                                 return;
                         listener->multicast_fd_count++;
                 }
-                if (set_multicast_membership(e, listener->multicast_fd[i], IPV6_JOIN_GROUP)) {
-                        e->multicast_fd = listener->multicast_fd[i];
+                if (set_multicast_membership(sub, listener->multicast_fd[i], IPV6_JOIN_GROUP)) {
+                        sub->multicast_fd = listener->multicast_fd[i];
                         listener->joined_group_count++;
                 }
         }
 }
 
-void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode mode)
+void neighbor_listener_set_mode(struct neighbor_subscription *sub, enum neighbor_listen_mode mode)
 {
-        struct neighbor_listener *listener = e->listener;
+        struct neighbor_listener *listener = sub->listener;
         bool any = listener->active_count > 0, all = listener->listen_all_count > 0;
 
-        if (e->mode == mode)
+        if (sub->mode == mode)
                 return;
-        if (e->multicast_fd != -1) {
-                set_multicast_membership(e, e->multicast_fd, IPV6_LEAVE_GROUP);
+        if (sub->multicast_fd != -1) {
+                set_multicast_membership(sub, sub->multicast_fd, IPV6_LEAVE_GROUP);
                 listener->joined_group_count--;
-                e->multicast_fd = -1;
+                sub->multicast_fd = -1;
         }
-        listener->active_count -= e->mode != NEIGHBOR_LISTEN_NONE;
-        listener->listen_all_count -= e->mode == NEIGHBOR_LISTEN_ALL;
-        e->mode = mode;
+        listener->active_count -= sub->mode != NEIGHBOR_LISTEN_NONE;
+        listener->listen_all_count -= sub->mode == NEIGHBOR_LISTEN_ALL;
+        sub->mode = mode;
         listener->active_count += mode != NEIGHBOR_LISTEN_NONE;
         listener->listen_all_count += mode == NEIGHBOR_LISTEN_ALL;
         if (listener->count <= FILTER_ADDRESSES_MAX || any != (listener->active_count > 0) ||
@@ -259,15 +260,15 @@ void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_l
                 update_socket_filter(listener);
 }
 
-void neighbor_listener_unsubscribe(struct neighbor_subscription *e)
+void neighbor_listener_unsubscribe(struct neighbor_subscription *sub)
 {
-        struct neighbor_listener *listener = e->listener;
-        struct neighbor_subscription **bucket = hash_bucket(listener, &e->ip);
+        struct neighbor_listener *listener = sub->listener;
+        struct neighbor_subscription **bucket = hash_bucket(listener, &sub->ip);
 
-        neighbor_listener_set_mode(e, NEIGHBOR_LISTEN_NONE);
-        LL_DELETE(*bucket, e);
-        if (listener->cursor == e)
-                listener->cursor = e->next;
+        neighbor_listener_set_mode(sub, NEIGHBOR_LISTEN_NONE);
+        LL_DELETE(*bucket, sub);
+        if (listener->cursor == sub)
+                listener->cursor = sub->next;
         listener->count--;
         if (listener->count == 0)
                 close_listener(listener);

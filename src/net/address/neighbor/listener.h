@@ -27,12 +27,12 @@ struct neighbor_subscription {
         int multicast_fd; /* The socket that has joined the solicited-node group for `ip`, or -1. */
 };
 
-/* Subscribes `e`, initially with NEIGHBOR_LISTEN_NONE. `all` is the process's list of sockets; a socket for
+/* Subscribes `sub`, initially with NEIGHBOR_LISTEN_NONE. `all` is the process's list of sockets; a socket for
  * this interface and family is added if necessary. Returns 0 or a negative errno. */
 int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
-                                struct neighbor_subscription *e);
-void neighbor_listener_unsubscribe(struct neighbor_subscription *e);
-void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode mode);
+                                struct neighbor_subscription *sub);
+void neighbor_listener_unsubscribe(struct neighbor_subscription *sub);
+void neighbor_listener_set_mode(struct neighbor_subscription *sub, enum neighbor_listen_mode mode);
 /* For IPv6, joins the solicited-node multicast group of the address, so that this node receives the probes of
  * another host that wants the same address (RFC 4862 5.4.2). The membership ends when
  * neighbor_listener_set_mode() changes the subscription's listen mode.
@@ -40,6 +40,6 @@ void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_l
  * `early` means that the probe runs before address_acquire() is called. Only a limited number of early probes
  * join their multicast groups. That is sufficient, because if two nodes compete for a resource group, a
  * conflict on one of its addresses makes one node back off. */
-void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early);
+void neighbor_listener_join_multicast(struct neighbor_subscription *sub, bool early);
 /* Processes the packets that have already arrived. */
 void neighbor_listener_drain(struct neighbor_listener *listener);

@@ -164,7 +164,8 @@ static int start_monitor(struct netlink_monitor *monitor, uv_loop_t *loop)
 }
 
 int netlink_monitor_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
-                        netlink_monitor_change_fn *on_change, void *user, struct netlink_monitor **ret_watch)
+                        netlink_monitor_change_fn *on_change, void *user,
+                        struct netlink_monitor **ret_monitor)
 {
         struct netlink_monitor *monitor = calloc(1, sizeof(*monitor));
         int r;
@@ -185,7 +186,7 @@ int netlink_monitor_new(uv_loop_t *loop, struct netlink *requests, struct interf
                 netlink_monitor_free(monitor);
                 return r;
         }
-        *ret_watch = monitor;
+        *ret_monitor = monitor;
         return 0;
 }
 

@@ -499,20 +499,20 @@ static int add_service_to_batch(struct director *d, size_t i, struct update_batc
 
 /* Finishes a batch. On success, updates the cached table. On failure, the kernel's state is unknown, so
  * schedules a verification that reads and repairs the whole table. */
-static void finish_batch(struct director *d, struct update_batch *s, bool made)
+static void finish_batch(struct director *d, struct update_batch *batch, bool made)
 {
         if (made)
-                director_report_changes(d, &s->changes);
-        for (size_t i = 0; i < s->count; i++) {
-                lb_service_free_servers(made ? s->service[i].actual : &s->service[i].wanted);
+                director_report_changes(d, &batch->changes);
+        for (size_t i = 0; i < batch->count; i++) {
+                lb_service_free_servers(made ? batch->service[i].actual : &batch->service[i].wanted);
                 if (made)
-                        *s->service[i].actual = s->service[i].wanted;
+                        *batch->service[i].actual = batch->service[i].wanted;
         }
         if (!made) {
                 d->ipvs.cache_valid = false;
                 d->verify_due = INSTANT_LONG_AGO;
         }
-        lb_change_list_free(&s->changes);
+        lb_change_list_free(&batch->changes);
 }
 
 /* Updates in the kernel the services whose desired state has changed, up to UPDATE_BATCH_SIZE in one request.

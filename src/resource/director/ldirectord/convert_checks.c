@@ -337,9 +337,9 @@ static char *find_program(const char *name)
  * then the real server's address and port. For a firewall mark service, the first two are the mark and 0. */
 static int build_external_check(const struct check_builder *builder, struct config_check *c)
 {
-        const struct ldirectord_service *f = builder->service;
-        const char *command = f->checkcommand ? f->checkcommand : "/bin/true";
-        bool perl = f->checktype == LD_CHECK_EXTERNAL_PERL;
+        const struct ldirectord_service *service = builder->service;
+        const char *command = service->checkcommand ? service->checkcommand : "/bin/true";
+        bool perl = service->checktype == LD_CHECK_EXTERNAL_PERL;
         char **argv = calloc(7, sizeof(*argv)), ip[IP_TEXT_SIZE];
         size_t n = 0;
         bool all = argv;
@@ -350,14 +350,14 @@ static int build_external_check(const struct check_builder *builder, struct conf
         if (perl)
                 all = (argv[n++] = strdup("/usr/bin/perl")) && all;
         all = (argv[n++] = perl ? strdup(command) : find_program(command)) && all;
-        if (f->mark)
-                all = asprintf(&argv[n++], "%u", f->mark) != -1 && all;
+        if (service->mark)
+                all = asprintf(&argv[n++], "%u", service->mark) != -1 && all;
         else
-                all = asprintf(&argv[n++], f->family == AF_INET6 ? "[%s]" : "%s", ip_format(&f->ip, ip)) !=
-                              -1 &&
+                all = asprintf(&argv[n++], service->family == AF_INET6 ? "[%s]" : "%s",
+                               ip_format(&service->ip, ip)) != -1 &&
                       all;
-        all = all && asprintf(&argv[n++], "%u", f->port) != -1;
-        all = all && asprintf(&argv[n++], f->family == AF_INET6 ? "[%s]" : "%s",
+        all = all && asprintf(&argv[n++], "%u", service->port) != -1;
+        all = all && asprintf(&argv[n++], service->family == AF_INET6 ? "[%s]" : "%s",
                               ip_format(&builder->server->ip, ip)) != -1;
         all = all && asprintf(&argv[n++], "%u", builder->server->port) != -1;
         return all ? 0 : -ENOMEM;
@@ -401,16 +401,17 @@ static void build_connect_check(const struct check_builder *builder, unsigned in
 /* Returns the reason why haven cannot perform this service's negotiate check, which sends a request and
  * verifies the response. A connect or ping check is then used instead. Returns NULL if the check can be
  * performed. */
-static const char *find_negotiate_limitation(const struct ldirectord_service *f, const char *request,
+static const char *find_negotiate_limitation(const struct ldirectord_service *service, const char *request,
                                              size_t row)
 {
         if (service_types[row].make == build_dns_check && (!request || !request[0] || !request[1]))
                 return "the setting 'request' is not set, so the check only pings or connects to the server and "
                        "sends no DNS query";
         if (service_types[row].make == build_sql_check &&
-            (!f->login || !f->request || !config_check_type_is_supported(service_types[row].kind)))
+            (!service->login || !service->request ||
+             !config_check_type_is_supported(service_types[row].kind)))
                 return "the health check only connects to the database server and runs no SQL query";
-        if (service_types[row].make == build_radius_check && (!f->login || !f->secret))
+        if (service_types[row].make == build_radius_check && (!service->login || !service->secret))
                 return "the setting 'login' or 'secret' is not set, so the check only pings the server and does not log in";
         return service_types[row].make ? NULL : service_types[row].lack;
 }
@@ -427,11 +428,11 @@ static int build_negotiate_check(const struct check_builder *builder, unsigned i
         return service_types[builder->type_index].make(builder, c);
 }
 
-static size_t find_service_type(const struct ldirectord_service *f)
+static size_t find_service_type(const struct ldirectord_service *service)
 {
         size_t row = 0;
 
-        while (row < ARRAY_SIZE(service_types) && strcmp(service_types[row].service, f->service) != 0)
+        while (row < ARRAY_SIZE(service_types) && strcmp(service_types[row].service, service->service) != 0)
                 row++;
         return row;
 }
@@ -467,22 +468,22 @@ static int complete_and_validate_check(const struct check_builder *builder, size
         return 0;
 }
 
-int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldirectord_server *s,
+int ldirectord_build_checks(const struct ldirectord_service *service, const struct ldirectord_server *s,
                             struct ldirectord_validation_cache *tried,
                             struct config_check to[static LDIRECTORD_CHECKS_MAX], size_t *ret_count,
                             struct ldirectord_error *ret_error)
 {
-        struct check_builder builder = {.service = f,
+        struct check_builder builder = {.service = service,
                                         .server = s,
-                                        .type_index = find_service_type(f),
+                                        .type_index = find_service_type(service),
                                         .validated = tried,
                                         .error = ret_error};
-        unsigned interval = f->common.checkinterval, rounds = f->connects + 1;
+        unsigned interval = service->common.checkinterval, rounds = service->connects + 1;
         bool known = builder.type_index < ARRAY_SIZE(service_types);
         int error = 0;
 
         *ret_count = 0;
-        switch (f->checktype) {
+        switch (service->checktype) {
         case LD_CHECK_ON:
         case LD_CHECK_OFF: return 0;
         case LD_CHECK_PING:
@@ -490,7 +491,7 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
         case LD_CHECK_EXTERNAL:
         case LD_CHECK_EXTERNAL_PERL:
                 config_check_init(&to[0], CHECK_COMMAND);
-                set_check_timing(&builder, interval, f->common.checktimeout, &to[0]);
+                set_check_timing(&builder, interval, service->common.checktimeout, &to[0]);
                 error = build_external_check(&builder, &to[(*ret_count)++]);
                 break;
         case LD_CHECK_NEGOTIATE:
@@ -510,14 +511,15 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
         return error;
 }
 
-const char *ldirectord_describe_check_limitation(const struct ldirectord_service *f)
+const char *ldirectord_describe_check_limitation(const struct ldirectord_service *service)
 {
-        size_t row = find_service_type(f);
-        bool asks = f->checktype == LD_CHECK_NEGOTIATE || f->checktype == LD_CHECK_CONNECT_AND_NEGOTIATE;
+        size_t row = find_service_type(service);
+        bool asks = service->checktype == LD_CHECK_NEGOTIATE ||
+                    service->checktype == LD_CHECK_CONNECT_AND_NEGOTIATE;
 
         if (!asks || row == ARRAY_SIZE(service_types))
                 return "";
-        const char *lack = find_negotiate_limitation(f, f->request, row);
+        const char *lack = find_negotiate_limitation(service, service->request, row);
 
         return lack ? lack : "";
 }

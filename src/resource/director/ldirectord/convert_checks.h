@@ -18,13 +18,13 @@ struct ldirectord_validation_cache {
         size_t url_length[LDIRECTORD_CHECKS_MAX];
 };
 
-/* Builds the health checks for server `s` of service `f`. `to` must be zeroed, and the caller frees its
+/* Builds the health checks for server `s` of service `service`. `to` must be zeroed, and the caller frees its
  * elements even on failure. A count of 0 means that the server is not checked. Returns 0, -EINVAL with
  * `ret_error` set, or -ENOMEM. */
-int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldirectord_server *s,
+int ldirectord_build_checks(const struct ldirectord_service *service, const struct ldirectord_server *s,
                             struct ldirectord_validation_cache *tried,
                             struct config_check to[static LDIRECTORD_CHECKS_MAX], size_t *ret_count,
                             struct ldirectord_error *ret_error);
 /* If haven can only partly perform the health check that ldirectord.cf specifies for the service, returns a
  * message that explains the limitation. Otherwise returns "". */
-const char *ldirectord_describe_check_limitation(const struct ldirectord_service *f);
+const char *ldirectord_describe_check_limitation(const struct ldirectord_service *service);

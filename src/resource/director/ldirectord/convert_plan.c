@@ -57,23 +57,23 @@ static int parse_scheduler_flags(const struct plan_builder *builder, const char 
 
 static int build_virtual_service(const struct plan_builder *builder, struct virtual_service *s)
 {
-        const struct ldirectord_service *f = builder->from;
+        const struct ldirectord_service *service = builder->from;
 
         *s = (struct virtual_service){
-                .key = {.family = f->family,
-                        .protocol = f->protocol,
-                        .port = f->port,
-                        .mark = f->mark,
-                        .ip = f->ip},
-                .persistence_s = f->persistent,
-                .mask_bits = f->family == AF_INET6 ? 128 : 32,
+                .key = {.family = service->family,
+                        .protocol = service->protocol,
+                        .port = service->port,
+                        .mark = service->mark,
+                        .ip = service->ip},
+                .persistence_s = service->persistent,
+                .mask_bits = service->family == AF_INET6 ? 128 : 32,
         };
-        if (f->persistent && f->mask_bits)
-                s->mask_bits = f->mask_bits; /* The mask applies only with persistence. */
-        if (f->ops && f->protocol == IPPROTO_UDP)
+        if (service->persistent && service->mask_bits)
+                s->mask_bits = service->mask_bits; /* The mask applies only with persistence. */
+        if (service->ops && service->protocol == IPPROTO_UDP)
                 s->flags |= SERVICE_ONE_PACKET;
-        text_copy(s->scheduler, sizeof(s->scheduler), f->scheduler);
-        return parse_scheduler_flags(builder, f->schedflags, &s->flags);
+        text_copy(s->scheduler, sizeof(s->scheduler), service->scheduler);
+        return parse_scheduler_flags(builder, service->schedflags, &s->flags);
 }
 
 /* Returns the service's existing server with the same address and port as `r`, or NULL. The caller overwrites
@@ -128,7 +128,7 @@ static void report_warning(const struct plan_builder *builder, int line, const c
 
 static int convert_server(const struct plan_builder *builder, const struct ldirectord_server *s)
 {
-        const struct ldirectord_service *f = builder->from;
+        const struct ldirectord_service *service = builder->from;
         struct real_server real = {.ip = s->ip,
                                    .port = s->port,
                                    .forward = s->forward,
@@ -144,8 +144,8 @@ static int convert_server(const struct plan_builder *builder, const struct ldire
                         builder, s->line,
                         "the real server's lower connection threshold (l:) is ignored, because it is above the upper threshold (u:)");
         }
-        if (!f->mark && (real.forward != FORWARD_MASQ || real.port == 0))
-                real.port = f->port; /* Use the port that the kernel's table will show. */
+        if (!service->mark && (real.forward != FORWARD_MASQ || real.port == 0))
+                real.port = service->port; /* Use the port that the kernel's table will show. */
         to = find_duplicate_server(builder->service, &real);
         if (!to) {
                 to = &builder->service->server[builder->service->server_count++];
@@ -155,7 +155,7 @@ static int convert_server(const struct plan_builder *builder, const struct ldire
                 return -ENOMEM;
         to->real = real;
         to->configured_port = s->port;
-        to->use = f->checktype == LD_CHECK_OFF ? USE_NEVER : USE_ONCE_HEALTHY;
+        to->use = service->checktype == LD_CHECK_OFF ? USE_NEVER : USE_ONCE_HEALTHY;
         return build_server_checks(builder, s, to);
 }
 
@@ -169,62 +169,63 @@ static int duplicate_string(char **field, const char *text)
  * directory. */
 static int convert_ldirectord_only_settings(const struct plan_builder *builder)
 {
-        const struct ldirectord_service *f = builder->from;
+        const struct ldirectord_service *service = builder->from;
         struct plan_service *s = builder->service;
         char endpoint[SERVER_TEXT_SIZE];
-        int error = duplicate_string(&s->fallback_command, f->common.fallbackcommand);
+        int error = duplicate_string(&s->fallback_command, service->common.fallbackcommand);
 
-        if (f->mark)
+        if (service->mark)
                 text_copy(s->fallback_args, sizeof(s->fallback_args), ":0 fwm");
         else
                 snprintf(s->fallback_args, sizeof(s->fallback_args), "%s %s",
-                         lb_endpoint_format(&f->ip, f->port, endpoint), lb_protocol_name(f->protocol));
-        s->keep_on_stop = !f->common.cleanstop;
+                         lb_endpoint_format(&service->ip, service->port, endpoint),
+                         lb_protocol_name(service->protocol));
+        s->keep_on_stop = !service->common.cleanstop;
         return error ? error : duplicate_string(&s->maintenance_dir, builder->file->maintenancedir);
 }
 
 static void convert_fallback(const struct plan_builder *builder)
 {
-        const struct ldirectord_service *f = builder->from;
-        const struct config_real_server *b = &f->common.fallback;
+        const struct ldirectord_service *service = builder->from;
+        const struct config_real_server *b = &service->common.fallback;
 
-        if (!f->common.has_fallback)
+        if (!service->common.has_fallback)
                 return;
         builder->service->has_fallback = true;
         builder->service->fallback = (struct real_server){
-                .ip = b->ip, .port = b->port ? b->port : f->port, .forward = b->forward, .weight = 1};
+                .ip = b->ip, .port = b->port ? b->port : service->port, .forward = b->forward, .weight = 1};
 }
 
 static int convert_service(struct plan_builder *builder)
 {
-        const struct ldirectord_service *f = builder->from;
+        const struct ldirectord_service *service = builder->from;
         char text[160];
         int error;
 
         *builder->validated = (struct ldirectord_validation_cache){0};
         builder->service = &builder->to->service[builder->to->service_count++];
         *builder->service = (struct plan_service){
-                .on_server_failure = f->common.quiescent ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
+                .on_server_failure = service->common.quiescent ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
                 .quorum = 1,
                 .quorum_down = 1,
                 .file = SIZE_MAX,
-                .line = f->line,
-                .index_in_file = (size_t)(f - builder->file->service)};
+                .line = service->line,
+                .index_in_file = (size_t)(service - builder->file->service)};
         error = build_virtual_service(builder, &builder->service->service);
         if (!error)
                 error = convert_ldirectord_only_settings(builder);
         if (error)
                 return error;
         convert_fallback(builder);
-        builder->service->server = calloc(f->server_count + 1, sizeof(*builder->service->server));
+        builder->service->server = calloc(service->server_count + 1, sizeof(*builder->service->server));
         if (!builder->service->server)
                 return -ENOMEM;
-        for (size_t i = 0; i < f->server_count && !error; i++)
-                error = convert_server(builder, &f->server[i]);
-        if (!error && ldirectord_describe_check_limitation(f)[0]) {
-                snprintf(text, sizeof(text), "service %s: %s", f->service,
-                         ldirectord_describe_check_limitation(f));
-                report_warning(builder, f->line, text);
+        for (size_t i = 0; i < service->server_count && !error; i++)
+                error = convert_server(builder, &service->server[i]);
+        if (!error && ldirectord_describe_check_limitation(service)[0]) {
+                snprintf(text, sizeof(text), "service %s: %s", service->service,
+                         ldirectord_describe_check_limitation(service));
+                report_warning(builder, service->line, text);
         }
         return error;
 }

@@ -279,12 +279,13 @@ static int inherit_global_settings(struct ldirectord_file *f, struct ldirectord_
  * set: the service's `negotiatetimeout`, the global `checktimeout`, and the global `negotiatetimeout`.
  * `negotiatetimeout` is filled in the same way, with the two names exchanged. The defaults are 5 s and 30
  * s. */
-static void apply_default_timeouts(const struct ldirectord_common_settings *f,
+static void apply_default_timeouts(const struct ldirectord_common_settings *settings,
                                    struct ldirectord_common_settings *s)
 {
         unsigned check = s->checktimeout, negotiate = s->negotiatetimeout;
-        unsigned or_check = f->checktimeout ? f->checktimeout : f->negotiatetimeout;
-        unsigned or_negotiate = f->negotiatetimeout ? f->negotiatetimeout : f->checktimeout;
+        unsigned or_check = settings->checktimeout ? settings->checktimeout : settings->negotiatetimeout;
+        unsigned or_negotiate =
+                settings->negotiatetimeout ? settings->negotiatetimeout : settings->checktimeout;
 
         s->checktimeout = check ? check : negotiate ? negotiate : or_check ? or_check : 5;
         s->negotiatetimeout = negotiate ? negotiate : check ? check : or_negotiate ? or_negotiate : 30;

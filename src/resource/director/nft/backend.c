@@ -51,16 +51,16 @@ static void init_backend(struct director *d)
 
 /* --- saved state --- */
 
-static bool load_saved_state(const struct director *d, struct saved_state *ret_kept)
+static bool load_saved_state(const struct director *d, struct saved_state *ret_state)
 {
         char path[DIRECTOR_PATH_SIZE], text[64];
         ssize_t n = file_read(director_state_path(d, "nft", path), text, sizeof(text) - 1);
 
-        *ret_kept = (struct saved_state){0};
+        *ret_state = (struct saved_state){0};
         if (n < 0)
                 return false;
         text[n] = '\0';
-        sscanf(text, "%16s %" SCNx64, ret_kept->digest, &ret_kept->table_hash);
+        sscanf(text, "%16s %" SCNx64, ret_state->digest, &ret_state->table_hash);
         return true;
 }
 

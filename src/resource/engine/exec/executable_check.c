@@ -41,7 +41,7 @@ static void on_worker_done(void *user)
 }
 
 int executable_check_start(uv_loop_t *loop, const char *path, executable_check_fn *done, void *user,
-                           struct executable_check **ret_find)
+                           struct executable_check **ret_check)
 {
         struct executable_check *check = calloc(1, sizeof(*check));
         int error = -ENOMEM;
@@ -61,7 +61,7 @@ int executable_check_start(uv_loop_t *loop, const char *path, executable_check_f
                 return error;
         }
         worker_request_run(check->worker);
-        *ret_find = check;
+        *ret_check = check;
         return 0;
 }
 

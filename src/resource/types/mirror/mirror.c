@@ -172,7 +172,7 @@ static struct mirror_resource *as_mirror_resource(struct resource *r)
 
 /* --- Commands to haven-mirror --- */
 
-static void fill_peer_list(const struct mirror_resource *m, struct mirror_desired_state *w)
+static void fill_peer_list(const struct mirror_resource *m, struct mirror_desired_state *desired)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         int g = config_find_group(setup->config, m->r.group);
@@ -183,18 +183,20 @@ static void fill_peer_list(const struct mirror_resource *m, struct mirror_desire
                 int node = setup->config->group[g].node[i];
                 if (node == setup->self)
                         continue;
-                named += text_format(w->others + named, sizeof(w->others) - named, "%s ",
+                named += text_format(desired->others + named, sizeof(desired->others) - named, "%s ",
                                      setup->config->node[node].name);
                 const struct ip *ip = config_node_ip(&setup->config->node[node]);
                 if (!ip)
                         continue;
                 ip_format(ip, address);
-                addressed += text_format(w->peers + addressed, sizeof(w->peers) - addressed, "%s ", address);
+                addressed += text_format(desired->peers + addressed, sizeof(desired->peers) - addressed,
+                                         "%s ", address);
         }
 }
 
 /* Lists the addresses at which the node answers, or its first address if it answers at none. Links with link-local addresses carry only heartbeats. */
-static void fill_primary_addresses(const struct mirror_resource *m, int node, struct mirror_desired_state *w)
+static void fill_primary_addresses(const struct mirror_resource *m, int node,
+                                   struct mirror_desired_state *desired)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         const struct ip *first = config_node_ip(&setup->config->node[node]);
@@ -206,13 +208,14 @@ static void fill_primary_addresses(const struct mirror_resource *m, int node, st
                 if (!ip || ip_is_link_local(ip) || !setup->answers_on_link(setup->user, node, link))
                         continue;
                 ip_format(ip, address);
-                if (!w->owner[0])
-                        text_copy(w->owner, sizeof(w->owner), address);
+                if (!desired->owner[0])
+                        text_copy(desired->owner, sizeof(desired->owner), address);
                 else
-                        n += text_format(w->more_owners + n, sizeof(w->more_owners) - n, "%s ", address);
+                        n += text_format(desired->more_owners + n, sizeof(desired->more_owners) - n, "%s ",
+                                         address);
         }
-        if (!w->owner[0] && first)
-                ip_format(first, w->owner);
+        if (!desired->owner[0] && first)
+                ip_format(first, desired->owner);
 }
 
 static struct mirror_desired_state build_desired_state(const struct mirror_resource *m)

@@ -57,7 +57,7 @@ static void end_metadata_wait(void *user)
 }
 
 int ocf_metadata_new(const struct engine_setup *setup, const char *agent, ocf_metadata_ready_fn *on_change,
-                     void *user, struct ocf_metadata **ret_advice)
+                     void *user, struct ocf_metadata **ret_metadata)
 {
         struct ocf_metadata *metadata = calloc(1, sizeof(*metadata));
 
@@ -74,7 +74,7 @@ int ocf_metadata_new(const struct engine_setup *setup, const char *agent, ocf_me
                 return -ENOMEM;
         }
         memcpy(metadata->timeout, default_timeouts, sizeof(default_timeouts));
-        *ret_advice = metadata;
+        *ret_metadata = metadata;
         return 0;
 }
 

@@ -135,7 +135,7 @@ bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_opera
 
 /* --- Receiving notifications --- */
 
-bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_news)
+bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_notification)
 {
         const struct config_group *g = find_group_config(r);
         char name[CRM_TEXT_SIZE];
@@ -144,13 +144,14 @@ bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *
                 const char *node = r->context->setup.config->node[g->node[i]].name;
                 format_operation_key(r, node, name);
                 const char *text = is_online(r, g->node[i]) ? read_shared_note(r, name) : NULL;
-                if (!text || sscanf(text, "%31s %7s %15s %899[^\n]", ret_news->serial, ret_news->type,
-                                    ret_news->action, ret_news->previous_roles) != 4)
+                if (!text ||
+                    sscanf(text, "%31s %7s %15s %899[^\n]", ret_notification->serial, ret_notification->type,
+                           ret_notification->action, ret_notification->previous_roles) != 4)
                         continue;
                 format_ack_key(r, local_node_name(r), node, name);
                 const char *heard = read_shared_note(r, name);
-                ret_news->node = g->node[i];
-                if (!heard || strcmp(heard, ret_news->serial) != 0)
+                ret_notification->node = g->node[i];
+                if (!heard || strcmp(heard, ret_notification->serial) != 0)
                         return true;
         }
         return false;

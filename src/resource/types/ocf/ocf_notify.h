@@ -42,7 +42,7 @@ struct ocf_notification {
 };
 /* Finds a "pre" or "post" notification that has not been passed to this node's agent yet. Returns false if
  * there is none. */
-bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_news);
+bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_notification);
 /* Tells the sending node that this node has processed the notification `n`. */
 void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notification *n);
 

@@ -62,7 +62,7 @@ static const struct problem_type *const helper_problem_types[] = {
 /* --- Output of the helper programs --- */
 
 /* Parses a problem that a helper program has printed in the form "CODE:NODE:CAUSE". */
-static bool parse_helper_problem(const char *text, struct helper_problem *ret_finding)
+static bool parse_helper_problem(const char *text, struct helper_problem *ret_problem)
 {
         char line[PROBLEM_CODE_SIZE + PROBLEM_NAME_SIZE + PROBLEM_TEXT_SIZE], *cause = line;
 
@@ -71,10 +71,10 @@ static bool parse_helper_problem(const char *text, struct helper_problem *ret_fi
         const char *node = strsep(&cause, ":");
         for (size_t i = 0; cause && i < ARRAY_SIZE(helper_problem_types); i++)
                 if (strcmp(code, helper_problem_types[i]->code) == 0) {
-                        ret_finding->type = helper_problem_types[i];
-                        text_copy(ret_finding->node, sizeof(ret_finding->node), node);
-                        text_copy(ret_finding->cause, sizeof(ret_finding->cause), cause);
-                        redact_secrets(ret_finding->cause);
+                        ret_problem->type = helper_problem_types[i];
+                        text_copy(ret_problem->node, sizeof(ret_problem->node), node);
+                        text_copy(ret_problem->cause, sizeof(ret_problem->cause), cause);
+                        redact_secrets(ret_problem->cause);
                         return true;
                 }
         return false;

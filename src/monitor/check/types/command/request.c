@@ -198,19 +198,19 @@ void command_build_sql_settings(const struct config_check *c, struct command_req
 }
 
 void command_build_request(const struct config_check *check, const struct command_history *history,
-                           const char *directory, struct command_request_buffer *ret_words)
+                           const char *directory, struct command_request_buffer *ret_request)
 {
-        ret_words->header = (struct command_request){.key = (uintptr_t)check};
-        ret_words->used = 0;
+        ret_request->header = (struct command_request){.key = (uintptr_t)check};
+        ret_request->used = 0;
         switch (check->type) {
-        case CHECK_COMMAND: append_user_command(ret_words, check, history); break;
+        case CHECK_COMMAND: append_user_command(ret_request, check, history); break;
         case CHECK_POSTGRESQL:
-        case CHECK_MYSQL: append_sql_helper_command(ret_words, directory, check); break;
-        default: append_local_check_command(ret_words, directory, check); break;
+        case CHECK_MYSQL: append_sql_helper_command(ret_request, directory, check); break;
+        default: append_local_check_command(ret_request, directory, check); break;
         }
 }
 
-size_t command_request_size(const struct command_request_buffer *w)
+size_t command_request_size(const struct command_request_buffer *request)
 {
-        return sizeof(w->header) + w->used;
+        return sizeof(request->header) + request->used;
 }

@@ -123,7 +123,7 @@ static int open_connected_socket(const struct config_check *c)
         return take_fd(&fd);
 }
 
-int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, struct udp_request **ret_question)
+int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, struct udp_request **ret_request)
 {
         struct udp_request *request = calloc(1, sizeof(*request));
         int r;
@@ -141,6 +141,6 @@ int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, stru
         uv_timer_init(loop, &request->timer);
         request->open_handle_count = 2;
         request->poll.data = request->timer.data = request;
-        *ret_question = request;
+        *ret_request = request;
         return 0;
 }
