@@ -5,8 +5,8 @@
 #include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/log.h"
-#include "base/memory_file.h"
 #include "base/problem/types.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 

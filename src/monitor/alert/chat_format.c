@@ -1,7 +1,7 @@
 /* Builds the webhook messages for chat services. haven-core passes them to haven-alert, which posts them. */
 #include "monitor/alert/chat_format.h"
 
-#include "base/memory_file.h"
+#include "base/system/memory_file.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -6,8 +6,8 @@
 #include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/io.h"
-#include "base/memory_file.h"
 #include "base/redact.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "monitor/alert/chat_format.h"
 

@@ -2,9 +2,9 @@
  * recipients were accepted and whether a rejection is permanent. */
 #include "base/compat/curl_compat.h"
 #include "base/instant.h"
-#include "base/memory_file.h"
 #include "base/parse.h"
 #include "base/redact.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "monitor/alert/helper_internal.h"
 

@@ -2,7 +2,7 @@
 #include "monitor/alert/notification.h"
 
 #include "base/bytes.h"
-#include "base/memory_file.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 
 #include <assert.h>

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/child/worker.h"
-#include "base/memory_file.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/output/secret.h"
 

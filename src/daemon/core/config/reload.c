@@ -2,7 +2,7 @@
  * compared with the current one and checked against the running cluster. Only then does it replace the
  * current configuration. */
 #include "base/log.h"
-#include "base/memory_file.h"
+#include "base/system/memory_file.h"
 #include "config/node_overrides.h"
 #include "config/output/diff.h"
 #include "daemon/core/config/admin.h"

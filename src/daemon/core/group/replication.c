@@ -4,8 +4,8 @@
 #include "daemon/core/core.h"
 
 #include "base/log.h"
-#include "base/memory_file.h"
 #include "base/path.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
 #include "config/resource/replicas.h"

@@ -4,7 +4,7 @@
 #include "base/child/child.h"
 #include "base/cleanup.h"
 #include "base/handle.h"
-#include "base/memory_file.h"
+#include "base/system/memory_file.h"
 
 #include <errno.h>
 #include <stdio.h>

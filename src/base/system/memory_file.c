@@ -1,5 +1,5 @@
 /* Wraps memfd_create() and open_memstream(). */
-#include "base/memory_file.h"
+#include "base/system/memory_file.h"
 
 #include "base/cleanup.h"
 #include "base/io.h"
