@@ -195,7 +195,7 @@ def test_a_shutdown_outside_haven_does_not_acknowledge_a_waiting_commit(start, m
 def test_a_server_without_the_preloaded_library_is_reported(start):
     def reported():
         return [p["node"] for p in c["alpha"].status()["problems"] if p["code"] == "data-unsafe-shutdown"]
-    c = start()
+    c = start(options={"bind-address": "*"})  # Without the library, a replica cannot listen on the virtual IP alone.
     beta, library = c.machine("beta"), os.path.join(os.path.dirname(haven_program()), "haven-preload-mysql.so")
     beta.run("mount", "--bind", "/dev/null", library)
     beta.kill(beta.pids("mysqld"))
@@ -439,7 +439,8 @@ def test_what_cannot_be_made_safe_is_refused_without_a_change(make):
         assert any(words in line for line in lines), (words, lines)
     c.start(wait=False)
     wait(c, lambda: "is not supported" in c["alpha"].haven("status", check=False).stdout, "the status has the reason")
-    assert alpha.run(*listing).stdout == before and not alpha.pids("mysqld")
+    wait(c, lambda: not alpha.pids("mysqld"), "no server runs")  # Each attempt briefly runs mysqld to validate the options.
+    assert alpha.run(*listing).stdout == before
 
 
 def test_check_tries_the_statements_under_the_options(make):
