@@ -502,7 +502,8 @@ reported. If a replica's file system does not support an attribute, the file is 
 File flags (*chattr*(1)) are not replicated. If the immutable or append-only flag keeps a replica from applying a change, haven removes the
 flag on that replica and logs a warning.
 
-Hard links between symbolic links are replicated as separate symbolic links.
+Hard links between symbolic links are replicated as separate symbolic links. Hard links whose deletions reach the replica separately are
+restored as separate files.
 
 btrfs subvolumes are replicated as ordinary directories, and quota project IDs are not replicated. A replica keeps its own. Updating a file
 in such a subvolume or project is slower, and briefly uses a temporary name that begins with _.haven-_.

@@ -263,8 +263,8 @@ void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
 
         r.inode = s->inode;
         r.ctime = s->ctime;
-        manifest_put(c->manifest, w->dir, &r);
         deletions_record_received_file(c, w, s->inode);
+        manifest_put(c->manifest, w->dir, &r);
 }
 
 struct installed_file apply_stat_file(const struct applier *c, int fd, const char *name)

@@ -365,7 +365,7 @@ bool primary_scan_full(struct mirror_primary *l)
          * all contents, which later scans do not, so estimate their duration from the number of files. */
         if (!l->serving && l->full_scan_duration_ms > each)
                 l->full_scan_duration_ms = each;
-        /* After a read error, use the shorter pause, because only a full scan clears the error. */
+        /* After a read error or lost events, use the shorter pause, because only a full scan makes up for them. */
         int64_t pause = mirror_full_scan_pause_ms(l->full_scan_duration_ms,
                                                   m->file_events && whole && !l->scan.errors);
         int64_t minimum = !whole           ? BUSY_SCAN_INTERVAL_MS

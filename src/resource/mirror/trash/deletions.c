@@ -184,11 +184,16 @@ static uint64_t inode_key(uint64_t inode)
 void deletions_record_received_file(struct applier *c, const struct queued_change *w, uint64_t inode)
 {
         struct deletion_tracker *d = c->deletions;
+        auto_row struct manifest_row old = {0};
         char path[ITEM_PATH_SIZE];
 
         if (!d || c->local_history.count == 0) /* The initial synchronization contains no renames. */
                 return;
         d->arrived++;
+        /* A file that has only changed its attributes or its other names is not the target of a rename. */
+        if (w->item.type == ITEM_FILE && manifest_get(c->manifest, w->dir, w->name, &old) &&
+            old.item.type == ITEM_FILE && content_key(&old.item) == content_key(&w->item))
+                return;
         /* was_renamed() must find the entry again. It can look up a regular file by its hash, so only
          * directories and symbolic links need their path stored. */
         arrivals_add(&d->arrivals, content_key(&w->item),

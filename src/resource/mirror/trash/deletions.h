@@ -17,7 +17,7 @@ struct deletion_tracker *deletions_new(struct trash *trash, int64_t keep_ms);
 void deletions_expire_problem(struct deletion_tracker *d);
 
 /* Records that the file of change `w` has been installed in the tree as `inode`. If an identical file is
- * deleted soon afterward, that deletion is treated as a rename. */
+ * deleted soon afterward, that deletion is treated as a rename. Call this before the manifest is updated. */
 void deletions_record_received_file(struct applier *c, const struct queued_change *w, uint64_t inode);
 /* Removes `file` in the directory `at`, and keeps it in the trash unless it was renamed. The file is an empty
  * file or a symbolic link, and its path in the tree was `path`. */

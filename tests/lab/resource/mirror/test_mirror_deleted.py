@@ -35,7 +35,8 @@ def test_a_deleted_directory_is_restored_with_its_attributes(cluster):
     assert deleted(s) == []
     assert not health.problems(s.c["alpha"].status(), "mirror-mass-deletion")
 
-    s.sh("alpha", "rm -r shop")
+    # The two hard links are restored as one file only if one scan finds both deletions.
+    s.sh("alpha", "mirror=$(pidof haven-mirror); kill -STOP $mirror; rm -r shop; kill -CONT $mirror")
     problem = health.wait_problem(s.c, "mirror-mass-deletion", node="beta")
     assert "files were deleted" in problem["cause"]
     assert deleted(s, "alpha", WWW + "/shop/config") == ["shop/config"]
@@ -65,6 +66,21 @@ def test_a_deleted_directory_is_restored_with_its_attributes(cluster):
     s.mirror("alpha", "restore", WWW + "/shop")
     s.wait_alike("beta")
     assert s.sh("alpha", "cat shop/config shop/two") == "newer\nboth\n"
+
+
+def test_hard_links_that_are_deleted_separately_are_all_restored(cluster):
+    s = Site(cluster)
+    s.sh("alpha", "echo all >a; ln a b; ln a c; cp -p a copy")
+    s.mirror("alpha", "wait")
+    s.c["beta"].stop()  # A replica takes a deletion for a rename if an identical file has just arrived.
+    s.c["beta"].start()
+    s.sh("alpha", "touch reconnected")
+    s.wait_alike("alpha")
+    for command in ("rm a", "rm copy", "rm b", "rm c"):
+        s.sh("alpha", command)
+        s.mirror("alpha", "wait")
+    s.mirror("alpha", "restore", WWW)
+    assert s.sh("alpha", "cat a b c copy") == "all\n" * 4
 
 
 def test_kept_files_stay_within_their_limits(cluster):
