@@ -496,6 +496,32 @@ static int run_daemon(struct core *core)
         return HAVEND_EXIT_OK;
 }
 
+static void stop_handle(uv_handle_t *handle, void *unused)
+{
+        if (uv_is_closing(handle))
+                return;
+        switch (handle->type) {
+        case UV_TIMER: uv_timer_stop((uv_timer_t *)handle); break;
+        case UV_POLL: uv_poll_stop((uv_poll_t *)handle); break;
+        case UV_PREPARE: uv_prepare_stop((uv_prepare_t *)handle); break;
+        case UV_SIGNAL: uv_signal_stop((uv_signal_t *)handle); break;
+        default: break;
+        }
+}
+
+/* Runs the close callbacks. All other callbacks would use the modules that have been freed. */
+static void finish_closing_handles(uv_loop_t *loop)
+{
+        sigset_t signals;
+
+        sigfillset(&signals);
+        sigprocmask(SIG_BLOCK, &signals, NULL); /* uv_signal_stop() restores the default action. */
+        for (int i = 0; i < 3; i++) {
+                uv_walk(loop, stop_handle, NULL);
+                uv_run(loop, UV_RUN_NOWAIT);
+        }
+}
+
 /* Frees all modules without stopping any resource. Either the next haven-core adopts the resources, or none
  * is running. */
 static void close_modules(struct core *core, int status)
@@ -529,8 +555,7 @@ static void close_modules(struct core *core, int status)
         core_arbiter_witness_close(core);
         core_arbiter_etcd_close(core);
         core_state_writer_close(core);
-        for (int i = 0; i < 3; i++)
-                uv_run(core->loop, UV_RUN_NOWAIT);
+        finish_closing_handles(core->loop);
         journal_close(core->journal);
         config_free(core->config);
 }

@@ -32,7 +32,8 @@ NO_DEATH = {"dead": "10s"}  # where nobody dies, nor shall be taken for dead
 PATIENCE = 15  # seconds for an answer to a look
 BUSY = 10  # seconds without a quiet moment, after which a busy computer is blamed for short losses
 # what a daemon writes only when it has found a fault in itself
-DEATH_CRIES = re.compile(r"Assertion .* failed|AddressSanitizer|LeakSanitizer|runtime error:|stack smashing")
+DEATH_CRIES = re.compile(r"Assertion .* failed|AddressSanitizer|LeakSanitizer|runtime error:|stack smashing|"
+                         r"haven-core process ended unexpectedly \(killed by signal (4|7|8|11) ")
 
 
 def haven_program():
