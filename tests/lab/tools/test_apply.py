@@ -167,7 +167,8 @@ def test_what_one_node_refuses_changes_no_node(site):
     refused(c.text.replace(KEY, ETC + "/other-key"), "node beta:", "other-key")
     c.fill("beta")
     refused(c.marked(1), "node beta:", "No space left on device")
-    assert not [name for name in os.listdir(c.machine("alpha").path(ETC)) if name.startswith(".")]
+    wait_for(lambda: not [name for name in os.listdir(c.machine("alpha").path(ETC)) if name.startswith(".")], 10,
+             "alpha deletes the staged file when the command has disconnected")
     c.free("beta")
     nobody = c.machine("alpha").run("setpriv", "--reuid=65534", *c.command("alpha", "apply"), check=False)
     assert nobody.returncode == 1 and "only root" in nobody.stderr
