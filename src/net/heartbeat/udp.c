@@ -531,7 +531,7 @@ static void link_close(struct udp_link *l)
 
 static int link_open(struct udp_link *l)
 {
-        int fds[NODES_MAX], n = 0, taken = 0;
+        int fds[NODES_MAX] = {0}, n = 0, taken = 0;
 
         for (int i = 0; i < l->links->node_count; i++)
                 n += needs_socket(l, i);
