@@ -434,6 +434,7 @@ const struct config_setting *schema_setting_at(size_t i)
  * names in the table are shorter than these fields. */
 struct section_cache_entry {
         bool valid;
+        bool has_types; /* Otherwise `type` is only a title, such as the name of a pool. */
         char section[NAME_SIZE], type[NAME_SIZE];
         const struct config_setting *row[SECTION_SETTINGS_MAX + 1];
 };
@@ -442,22 +443,25 @@ static bool cache_entry_matches(const struct section_cache_entry *entry, const c
                                 const char *kind)
 {
         return entry->valid && strncmp(entry->section, section, NAME_SIZE - 1) == 0 &&
-               strncmp(entry->type, kind, NAME_SIZE - 1) == 0;
+               (!entry->has_types || strncmp(entry->type, kind, NAME_SIZE - 1) == 0);
 }
 
 static void fill_cache_entry(struct section_cache_entry *entry, const char *section, const char *kind)
 {
         const struct config_setting *setting;
-        size_t n = 0;
+        size_t n = 0, length = strlen(section);
 
         *entry = (struct section_cache_entry){.valid = true};
         snprintf(entry->section, sizeof(entry->section), "%s", section);
         snprintf(entry->type, sizeof(entry->type), "%s", kind);
-        for (size_t i = 0; (setting = schema_setting_at(i)); i++)
+        for (size_t i = 0; (setting = schema_setting_at(i)); i++) {
+                entry->has_types |=
+                        strncmp(setting->section, section, length) == 0 && setting->section[length] == ' ';
                 if (schema_setting_applies_to(setting, section, kind[0] ? kind : NULL)) {
                         assert(n < SECTION_SETTINGS_MAX);
                         entry->row[n++] = setting;
                 }
+        }
 }
 
 static const struct section_cache_entry *get_cached_settings(const char *section, const char *kind)
