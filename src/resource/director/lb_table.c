@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -237,6 +238,7 @@ int lb_table_diff(const struct lb_table *wanted, const struct lb_table *actual, 
         while (!error && (w < wanted->count || a < actual->count)) {
                 const struct virtual_service *new = w < wanted->count ? &wanted->service[w] : NULL;
                 const struct virtual_service *old = a < actual->count ? &actual->service[a] : NULL;
+                assert(new || old);
                 int by = !new ? 1 : !old ? -1 : lb_service_key_compare(&new->key, &old->key);
                 w += by <= 0;
                 a += by >= 0;

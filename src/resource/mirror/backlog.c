@@ -5,6 +5,7 @@
 #include "resource/mirror/lock.h"
 #include "resource/mirror/manifest/item.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -51,6 +52,7 @@ static void remove_node(struct backlog_table *t, struct backlog_node *n)
 {
         if (!n)
                 return;
+        assert(n != t->nodes || n->hh.prev == NULL);
         HASH_DEL(t->nodes, n);
         t->total--;
         t->count[n->entry.state]--;
