@@ -260,7 +260,7 @@ static enum cli_status fetch_and_install_bundle(const char *word, const char *he
         char *argv[] = {"haven-join", "call", NULL};
         struct join_message m;
         enum cli_status status;
-        pid_t pid;
+        pid_t pid = 0;
 
         int fd = join_start_helper(argv, -1, &pid);
         if (fd < 0)
