@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,6 +109,11 @@ bool supervisor_start_core(struct supervisor *s, instant now)
                 close(pair[0]);
                 return false;
         }
+        /* A successor must renew the lease before it expires, so it must not wait for a processor while it loads
+         * and reads the configuration. haven-core reports it if the priority is unavailable. */
+        if (s->shared->core > 1)
+                (void)sched_setscheduler(pid, SCHED_RR | SCHED_RESET_ON_FORK,
+                                         &(struct sched_param){.sched_priority = PRIORITY_CORE});
         s->core = pid;
         s->control = pair[0];
         s->line_length = 0;
