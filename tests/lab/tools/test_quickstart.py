@@ -136,6 +136,8 @@ class Play:
         """One line, typed on one machine; subprocess.CompletedProcess, or None where the lab did it without a word."""
         if line in STAND_INS:
             return STAND_INS[line](self, host)
+        if host == "client" and "insert into" in line:  # Unlike a query, a write is not repeated, so it must succeed.
+            return self.client.run("sh", "-c", line, timeout=PATIENCE)
         if host == "client":
             return self.client.run("timeout", "2", "sh", "-c", line, check=False)
         return self.server[host].sh(line, check=False)
