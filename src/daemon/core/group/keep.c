@@ -59,6 +59,20 @@ static void set_keepers(struct core *core, int group, const struct config_resour
         address_set_keepers(a, keeper, count);
 }
 
+/* Every event leads to core_keep_update() again. The cluster logic ignores this one unless the group is
+ * stopping, so an unguarded report could recurse without end. */
+static void report_kept_connections(struct core *core, uint8_t group, uint32_t kept)
+{
+        static bool reporting;
+
+        if (reporting || kept == cluster_kept_connections(core->cluster, group, (uint8_t)core->self))
+                return;
+        reporting = true;
+        core_dispatch_event(core,
+                            &(struct cluster_event){.type = CLUSTER_EV_KEPT, .group = group, .kept = kept});
+        reporting = false;
+}
+
 void core_keep_update(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -76,10 +90,7 @@ void core_keep_update(struct core *core, int group)
                 if (a)
                         set_keepers(core, group, r, a);
         }
-        if (kept != cluster_kept_connections(core->cluster, (uint8_t)group, (uint8_t)core->self))
-                core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_KEPT,
-                                                                  .group = (uint8_t)group,
-                                                                  .kept = kept});
+        report_kept_connections(core, (uint8_t)group, kept);
 }
 
 static bool find_obstacle(struct core *core, int group, const struct config_resource *r,
