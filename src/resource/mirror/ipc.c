@@ -186,8 +186,9 @@ static void map_status(struct json_map map, struct mirror_status *s, int *replic
 size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t size)
 {
         struct json_map map = {.json = json_object(), .sanitizes = true, .incomplete = &(bool){false}};
+        int replica_count = (int)s->replica_count;
 
-        map_status(map, (struct mirror_status *)s, &(int){(int)s->replica_count});
+        map_status(map, (struct mirror_status *)s, &replica_count);
         return json_map_encode(map, text, size);
 }
 

@@ -178,8 +178,9 @@ bool manifest_get(struct manifest *m, const char *dir, const char *name, struct 
 bool manifest_get_path(struct manifest *m, const char *path, struct manifest_row *ret_row)
 {
         char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(path, dir);
 
-        return manifest_get(m, dir, item_path_split(path, dir), ret_row);
+        return manifest_get(m, dir, name, ret_row);
 }
 
 bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH_SIZE], const char *name,

@@ -79,7 +79,7 @@ void path_set_add_dir(struct path_set *m, const char *dir)
 
 void path_set_add_path(struct path_set *m, const char *path)
 {
-        char dir[ITEM_PATH_SIZE];
+        char dir[ITEM_PATH_SIZE] = "";
 
         if (path[0])
                 path_set_add_name(m, dir, item_path_split(path, dir));
