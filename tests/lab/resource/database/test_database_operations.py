@@ -287,6 +287,7 @@ def test_the_offered_command_starts_a_primary_that_was_restored_without_haven(re
     p.c["beta"].stop()
     p.write_some()
     p.c["alpha"].stop()
+    wait_for(lambda: not p.c.machine("alpha").pids("postgres"), 60, "the server has stopped", 0.2)
     p.sh("alpha", "set -e; rm -r {0}; mv {0}.backup {0}; rm {0}/standby.signal; pg_ctlcluster {1} main start".format(p.data, PG_VERSION))
     p.sql("alpha", "create table repaired (n int)")
     p.sh("alpha", "pg_ctlcluster %s main stop" % PG_VERSION)
