@@ -30,7 +30,9 @@
 
 /* The compiled form of gate.bpf.c. */
 static _Alignas(8) const unsigned char object_file[] = {
+#ifndef CPPCHECK /* It would spend minutes on these bytes. */
 #include "gate.bpf.inc"
+#endif
 };
 
 struct lease_gate {
