@@ -121,6 +121,8 @@ static bool has_offline_node(const struct view *v)
 bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[static ADMIN_ERROR_SIZE])
 {
         const char *type = config_arbiter_type_name(c->arbiter.type);
+        bool must_respond = c->arbiter.type == ARBITER_WITNESS || c->arbiter.type == ARBITER_DISK ||
+                            c->arbiter.type == ARBITER_ETCD;
         instant end = instant_add(instant_now(), span_add(ARBITER_TIME_LIMIT, span_multiply(c->dead, 4)));
         instant since = instant_now();
 
@@ -129,6 +131,9 @@ bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[
                 bool works = v && v->quorum_held && strcmp(v->arbiter, type) == 0 &&
                              (!v->arbiter_code[0] ||
                               (strcmp(v->arbiter_code, "arbiter-changing") == 0 && has_offline_node(v)));
+                /* The status reports no fault of an arbiter that has not received its vote yet. */
+                if (works && must_respond && !has_offline_node(v))
+                        works = v->arbiter_age_us >= 0;
                 if (v && !works)
                         admin_fail(why, "arbiter %s cannot vote: %s", type, v->arbiter_text);
                 if (!works)
