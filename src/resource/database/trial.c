@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define TIME_LIMIT_MS 45000 /* Less than `haven check` waits for haven-data. */
-#define REFUSAL_MS    4000  /* The status text quotes the error by then. */
+#define TIME_LIMIT_MS 150000 /* Less than `haven check` waits for haven-data. */
+#define REFUSAL_MS    4000   /* The status text quotes the error by then. */
 #define POLL_US       20000
 #define LOOPBACK      "127.0.0.1"
 

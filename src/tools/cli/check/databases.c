@@ -26,7 +26,7 @@
 /* The part of `haven check` that reports which settings of an existing database server on this machine haven
  * would change. The database helper program haven-data does the analysis. */
 
-#define HAVEN_DATA_TIMEOUT span_s(60)
+#define HAVEN_DATA_TIMEOUT span_s(180)
 
 /* Builds the settings that are passed to haven-data. The state file and the secret are set to dummy values.
  * haven-data does not use them for a check, but rejects settings that lack them. */
