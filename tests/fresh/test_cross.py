@@ -29,7 +29,7 @@ def libraries():
     """The development packages of the build, and cmocka."""
     with open(ROOT + "/packaging/debian-packages.txt", encoding="utf-8") as f:
         build = f.read().partition("\n[build]")[2].partition("\n[")[0]
-    return re.findall(r"^lib.*-dev$", build, re.M) + ["libcmocka-dev"]
+    return re.findall(r"^\S+-dev$", build, re.M) + ["libcmocka-dev"]
 
 
 @pytest.mark.parametrize("architecture", ARCHITECTURES)
