@@ -122,6 +122,24 @@ static void test_changed_definition(struct scenario_context *s)
         scenario_expect(s, failure_records(s, 0) == 0, "the failure of the old definition is still recorded");
 }
 
+static void test_failure_reported_after_change(struct scenario_context *s)
+{
+        uint8_t owner = world_leader(s->w) == ALPHA ? BETA : ALPHA;
+
+        scenario_issue_command(s, COMMAND_MOVE, 0, owner, SPAN_ZERO);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, owner);
+        world_fail_group(s->w, owner, 0);
+        for (uint8_t node = 0; node < 3; node++)
+                world_configure_node(s->w, node, 1, true);
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, failure_records(s, 0) == 0, "the failure of the old definition is still recorded");
+        for (uint8_t node = 0; node < 3; node++)
+                world_fail_group(s->w, node, 0);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, failure_records(s, 0) != 0, "the failure of the new definition was not recorded");
+}
+
 static void test_all_instances_return(struct scenario_context *s)
 {
         fail_everywhere(s, 2, span_s(30));
@@ -231,6 +249,9 @@ const struct scenario scenarios_recovery[] = {
          RECOVERY_CONFIG(.old_release = 1U << GAMMA), test_group_stays_down},
         {"retry-changed-definition", "a changed definition discards the failure records", RECOVERY_CONFIG(),
          test_changed_definition},
+        {"retry-late-failure-report",
+         "a failure that reaches the leader just after a change is discarded too", RECOVERY_CONFIG(),
+         test_failure_reported_after_change},
         {"retry-everywhere", "an 'everywhere' group that has failed on all nodes returns on all nodes",
          RECOVERY_CONFIG(.groups = 3, .everywhere = true), test_all_instances_return},
         {"retry-instances", "a group with 'instances' returns with that number of instances",

@@ -160,8 +160,10 @@ struct retry_state {
         uint8_t last_node;   /* the node of the latest attempt */
         uint32_t definition; /* the last known value of cluster_group.definition */
         uint64_t outdated;   /* the nodes whose failure records date from an earlier definition */
-        uint64_t
-                outdated_start; /* the owner, as a mask, if its start has begun under an earlier definition */
+        /* The owner, as a mask, while its next failure may date from an earlier definition: until `reports_until`,
+         * and then until its start has ended. */
+        uint64_t outdated_owner;
+        instant reports_until;
 };
 
 /* Bookkeeping for one group that is kept only in this node's memory, outside the replicated state. It is

@@ -10,6 +10,8 @@
 /* How long a retry must run to remove its node's failure record. A service that keeps crashing thus stays in
  * one series of retries, with one alert. */
 #define RECOVERED_AFTER span_s(60)
+/* A failure of the old definition can be reported this long after a change, which reaches the nodes one by one. */
+#define REPORT_DELAY_MAX span_s(1)
 
 bool recovery_is_supported(const struct cluster *c)
 {
@@ -125,8 +127,8 @@ void retry_on_new_failure(struct cluster *c, uint8_t g, uint8_t node)
 {
         struct retry_state *r = &c->tracking[g].retry;
 
-        r->outdated |= r->outdated_start & 1ULL << node;
-        r->outdated_start = 0;
+        r->outdated |= r->outdated_owner & 1ULL << node;
+        r->outdated_owner = 0;
         r->doublings = 0;
         r->recovered_at[node] = INSTANT_LONG_AGO;
         restart_delay(c, g, node);
@@ -183,16 +185,19 @@ void retry_track_definition(struct cluster *c, uint8_t g)
         struct retry_state *r = &c->tracking[g].retry;
         uint32_t definition = c->settings->group[g].definition;
 
-        if (r->definition == definition && !r->outdated && !r->outdated_start)
+        if (r->definition == definition && !r->outdated && !r->outdated_owner)
                 return;
-        if (r->definition != definition && r->definition != 0 && retry_is_enabled(c, g))
-                r->outdated = r->outdated_start = UINT64_MAX;
+        if (r->definition != definition && r->definition != 0 && retry_is_enabled(c, g)) {
+                r->outdated = r->outdated_owner = UINT64_MAX;
+                r->reports_until = instant_add(c->now, REPORT_DELAY_MAX);
+        }
         r->definition = definition;
         const struct assignment *a = group_assignment(c, g);
-        bool starts =
-                a && a->owner != NODE_NONE && cluster_group_report(c, a->owner, g).state != OWNERSHIP_STARTED;
+        bool unproven = a && a->owner != NODE_NONE &&
+                        (instant_before(c->now, r->reports_until) ||
+                         cluster_group_report(c, a->owner, g).state != OWNERSHIP_STARTED);
         r->outdated &= a ? a->failed : 0;
-        r->outdated_start &= starts ? 1ULL << a->owner : 0;
+        r->outdated_owner &= unproven ? 1ULL << a->owner : 0;
 }
 
 /* --- Queries --- */
