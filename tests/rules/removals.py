@@ -281,9 +281,9 @@ REMOVALS = [
      "instant_min(c->leader_lease_end, instant_add(c->now, c->timing.lease))", "c->leader_lease_end",
      "disk-long-lease-then-a-vote"),
     ("an equal term defeats no ballot", 21, D,
-     "        if (highest_peer_term(v) >= q->term ||", "        if (highest_peer_term(v) > q->term ||", "disk-two-ballots-of-one-term"),
+     "        if (highest_peer_term(v) >= request->term ||", "        if (highest_peer_term(v) > request->term ||", "disk-two-ballots-of-one-term"),
     ("a foreign term defeats no renewal", 21, D,
-     "        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= q->term; break;\n"
+     "        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= request->term; break;\n"
      "        }\n"
      "        set_status_text(v",
      "        case ARBITER_RENEW: in_the_way = NULL; break;\n        }\n        set_status_text(v", None),
@@ -300,16 +300,16 @@ REMOVALS = [
      "        v->usable = result->read && validate_and_cache_records(v, result);",
      "        v->usable = result->read && (v->op.wrote || validate_and_cache_records(v, result));", "disk-two-ballots-of-one-term"),
     ("a candidate does not take the newest document of the disk", 22, D,
-     "        if (q->type != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)\n"
+     "        if (request->type != ARBITER_RENEW && version_compare(v->newest, request->newest) > 0)\n"
      "                return \"the arbiter disk holds newer information about the cluster than this node has\";\n", "", "disk-older-release-stays-out"),
     ("the witness renews an older term, and a higher one is not heeded", 20, [W, M],
      ["        if (q->term < w->state.term)\n                return false;\n        if (q->term > w->state.term)",
       "        if (a->highest_term > c->state.term && c->valid)\n                election_raise_term(c, a->highest_term);\n"],
      ["        if (q->term > w->state.term)", ""], "witness-renews-no-older-term"),
     ("a foreign term defeats no renewal, and a higher one is not heeded", 21, [D, D, M],
-     ["        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= q->term; break;\n"
+     ["        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= request->term; break;\n"
       "        }\n"
-      "        set_status_text(v", "        case ARBITER_RENEW: return !find_denial_reason(v, q);",
+      "        set_status_text(v", "        case ARBITER_RENEW: return !find_denial_reason(v, request);",
       "        if (a->highest_term > c->state.term && c->valid)\n                election_raise_term(c, a->highest_term);\n"],
      ["        case ARBITER_RENEW: in_the_way = NULL; break;\n        }\n        set_status_text(v", "        case ARBITER_RENEW: return true;",
       ""], "slow-disk-lost-after-renewals"),

@@ -228,7 +228,7 @@ static bool validate_and_cache_records(struct disk_voter *v, const struct voter_
 /* --- Deciding --- */
 
 /* Checks whether the records read so far forbid this node to be elected, or to stay leader, in the term of
- * request `request`. Returns the reason as a message, or NULL if nothing forbids it. */
+ * `request`. Returns the reason as a message, or NULL if nothing forbids it. */
 static const char *find_denial_reason(const struct disk_voter *v, const struct arbiter_request *request)
 {
         if (highest_peer_term(v) >= request->term || v->node[v->self].term > request->term)
