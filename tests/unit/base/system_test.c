@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -153,6 +154,7 @@ static void process_list_includes_this_process(void **state)
         for (pid_t pid; (pid = proc_next_pid(proc));)
                 found += pid == getpid();
         assert_int_equal(found, 1);
+        assert_int_equal(prctl(PR_SET_NAME, "test-base-long"), 0); /* An emulator would show its own name. */
         assert_true(proc_read_name(getpid(), name, sizeof(name)));
         assert_string_equal(name, "test-base");
 }
