@@ -17,7 +17,8 @@ EMULATED = """unshare --map-users=all --map-groups=all --net --pid --fork --kill
 NOT_EMULATED = {
     "socket options and netlink families that qemu-user does not translate":
         ["heartbeat-transport", "takeover-asking", "takeover-kernel", "director-kernel", "director-nft"],
-    "fanotify": ["mirror-program", "mirror-random", "mirror-random-damage", "mirror-random-writers", "mirror-screen"],
+    "fanotify": ["mirror-program", "mirror-random", "mirror-random-damage", "mirror-random-slices", "mirror-random-writers",
+                 "mirror-screen"],
     "loop devices": ["mount", "mount-busy"],
     "clone(2) with the flags that the core uses":
         ["alert-desk", "child", "child-supervised", "fence-agent", "monitor-checker", "monitor-commands", "monitor-kinds", "monitor-still",

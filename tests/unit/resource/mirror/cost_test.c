@@ -277,7 +277,7 @@ static void a_new_file_passes_changes_of_attributes(void **state)
 static void postponed_attributes_count_as_lag_and_hide_no_write(void **state)
 {
         sh(0, "head -c 40M /dev/urandom >a/image");
-        p.watches = true;
+        use_file_events();
         play_lead(&p, 0);
         play_level(&p);
         sh(0, "touch -r a/image ../time; " OVERWRITE "; touch -r ../time a/image");

@@ -8,7 +8,8 @@
 static void promote_without_scan(void)
 {
         usleep(20000);
-        p.watches = p.trusts = true;
+        use_file_events();
+        p.trusts = true;
         play_lead(&p, 1);
         assert_int_equal(p.node[1].lead.scan.files, 0);
 }
@@ -17,7 +18,8 @@ static void restart_after(const char *command)
 {
         play_crash(&p, 0);
         sh(0, command);
-        p.watches = p.same = true;
+        use_file_events();
+        p.same = true;
         play_lead(&p, 0);
         assert_int_equal(p.node[0].lead.scan.files, 0);
 }
@@ -138,7 +140,8 @@ static void a_replica_that_is_promoted_before_its_full_scan_scans_first(void **s
 {
         restart_replica_after("echo stray >a/x; rm b/y");
         assert_true(is_aside(1, "stray"));
-        p.watches = p.trusts = true;
+        use_file_events();
+        p.trusts = true;
         play_lead(&p, 1);
         assert_int_not_equal(p.node[1].lead.scan.files, 0);
         play_level(&p);

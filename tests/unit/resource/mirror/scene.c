@@ -1,11 +1,13 @@
 #include "scene.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fanotify.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -18,6 +20,15 @@ void sh(int node, const char *text)
         text_format(command, sizeof(command), "set -e; cd '%s'; %s", p.node[node].path, text);
         if (system(command) != 0)
                 fail_msg("%s", text);
+}
+
+void use_file_events(void)
+{
+        auto_close int fd = fanotify_init(FAN_CLOEXEC, 0);
+
+        if (fd == -1 && errno == ENOSYS)
+                skip();
+        p.watches = true;
 }
 
 void require_trusted_attributes(void)

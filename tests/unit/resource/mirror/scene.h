@@ -21,6 +21,8 @@ bool is_aside(int node, const char *text);
 void look_into(const char *dir);
 /* Skips the test where root cannot set `trusted` attributes, as in a user namespace. */
 void require_trusted_attributes(void);
+/* Gives the following primaries file events. Skips the test where fanotify does not exist, as under qemu-user. */
+void use_file_events(void);
 
 int scene_begin(void **state);
 int scene_end(void **state);

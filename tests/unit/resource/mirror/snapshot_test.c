@@ -242,7 +242,8 @@ static void a_commit_before_the_first_full_scan_is_no_loss(void **state)
         replicate();
         app_kill();
         usleep(20000);
-        p.watches = p.trusts = true;
+        use_file_events();
+        p.trusts = true;
         play_lead(&p, 1);
         app_start(1);
         app_run("UPDATE t SET n = 2\n");
