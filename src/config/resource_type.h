@@ -113,9 +113,6 @@ struct resource_type {
         bool probed_on_standby;
         bool ignores_addresses; /* Never binds to the addresses of its group. */
         bool restarts_alone;    /* If a probe finds it stopped, the resources after it keep running. */
-        /* An informational message of the resource that begins with a verb is logged directly after the
-         * resource's name, without a colon. */
-        bool notes_follow_name;
 };
 
 /* All descriptors, indexed by enum resource_type_id. */

@@ -262,14 +262,13 @@ bool resource_is_peer_absent(const struct resource *r, int node)
                (s->is_cut_off && s->is_cut_off(s->user, r->group, node));
 }
 
-void resource_report(struct resource *r, enum resource_event event, const char *format, ...)
+static void __attribute__((format(printf, 4, 0)))
+report_event(struct resource *r, enum resource_event event, const char *separator, const char *format,
+             va_list args)
 {
-        char text[RESOURCE_TEXT_SIZE];
-        va_list args;
+        char text[RESOURCE_TEXT_SIZE], message[RESOURCE_MESSAGE_SIZE];
 
-        va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
-        va_end(args);
         text_trim_partial_utf8(text);
         text_sanitize(text);
         if (event < RESOURCE_EV_INELIGIBLE) {
@@ -297,5 +296,25 @@ void resource_report(struct resource *r, enum resource_event event, const char *
                 text_format(r->text, sizeof(r->text), "%s%s", r->stray ? text : "",
                             r->stray ? " (started outside of haven)" : "");
         }
-        r->on_event(r->user, r, event, text);
+        text_format(message, sizeof(message), "%s %s%s%s", r->ops->name, r->config.name,
+                    text[0] ? separator : "", text);
+        r->on_event(r->user, r, event, text, message);
+}
+
+void resource_report(struct resource *r, enum resource_event event, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        report_event(r, event, ": ", format, args);
+        va_end(args);
+}
+
+void resource_report_phrase(struct resource *r, enum resource_event event, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        report_event(r, event, " ", format, args);
+        va_end(args);
 }

@@ -15,7 +15,8 @@
 
 #include <stdbool.h>
 
-#define RESOURCE_TEXT_SIZE 1536
+#define RESOURCE_TEXT_SIZE    1536
+#define RESOURCE_MESSAGE_SIZE (RESOURCE_TEXT_SIZE + 128)
 
 enum resource_state {
         RESOURCE_UNKNOWN, /* Not probed since the engine was created, or the probe failed. */
@@ -95,7 +96,9 @@ struct resource_context {
         struct cloud_account *cloud_accounts;
 };
 
-typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text);
+/* `message` is `text` preceded by the type and the name of the resource. */
+typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text,
+                               const char *message);
 
 /* The operations of a resource type. Results are reported with resource_report(). */
 struct resource_ops {
@@ -261,6 +264,10 @@ void resource_probe(struct resource *r, bool on_standby);
 /* Reports an event, with a printf-style message, to the resource's group, and updates the state of the
  * resource accordingly. The resource types call this function to deliver the results of their operations. */
 void resource_report(struct resource *r, enum resource_event event, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+/* Like resource_report(), for a text whose subject is the resource, such as "is down". In the group's
+ * messages, such a text follows the name of the resource without a colon. */
+void resource_report_phrase(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 /* Reports the result of the `freeze` operation to the resource's group. `error` is NULL after a success. */
 void resource_report_freeze_result(struct resource *r, const char *error);

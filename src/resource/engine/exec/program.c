@@ -168,8 +168,8 @@ static void on_health_check_done(struct program_resource *p, const struct action
         if (answer == PROGRAM_NOT_RUNNING || answer == PROGRAM_FAILED ||
             p->inconclusive_count >= (p->is_unresponsive ? 1 : INCONCLUSIVE_CHECKS_MAX)) {
                 p->step = PROGRAM_IDLE;
-                resource_report(&p->r, RESOURCE_EV_FAILED, "failed its health check: %s",
-                                p->ops->describe_result(p, PROGRAM_PROBE, result, text));
+                resource_report_phrase(&p->r, RESOURCE_EV_FAILED, "failed its health check: %s",
+                                       p->ops->describe_result(p, PROGRAM_PROBE, result, text));
                 return;
         }
         if (answer != PROGRAM_STATUS_UNKNOWN && !p->recheck_now && !p->r.maintenance)

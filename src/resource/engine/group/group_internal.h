@@ -105,7 +105,7 @@ struct resource_group {
         unsigned stray_stop_count;
         instant stray_stopped_at;
         size_t recover_from; /* A recovery stops the resource at this index and those after it. */
-        char reason[RESOURCE_TEXT_SIZE + 128];
+        char reason[RESOURCE_MESSAGE_SIZE];
 
         /* The maintenance settings in effect. `maintenance.group` is also true while the whole cluster is in
          * maintenance. */
@@ -261,7 +261,8 @@ void group_abandon_start_or_recovery(struct resource_group *g);
 bool group_is_ineligible(const struct resource_group *g);
 bool group_is_less_preferred(const struct resource_group *g);
 /* The event callback for resource_new(). `user` is the group. */
-void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text);
+void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text,
+                             const char *message);
 /* Returns true if this node is the target of a switchover, and a resource still has to catch up on its data
  * before the old owner may stop. */
 bool group_delays_switchover(struct resource_group *g);

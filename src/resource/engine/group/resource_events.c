@@ -2,7 +2,6 @@
  * leads to a restart on this node; group.c then runs the steps. */
 #include "resource/engine/group/group_internal.h"
 
-#include "base/parse.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -184,39 +183,11 @@ static void on_stop_failed(struct resource_group *g, const struct resource *r, c
         group_send_report(g, ENGINE_STOP_FAILED, message);
 }
 
-/* Returns true if `text` begins with a verb such as "failed", so that a message can put it directly after the
- * name of the resource. */
-static bool starts_with_verb(const char *text)
-{
-        static const char *const verbs[] = {"applied ",       "becomes ",      "can ", "cannot be ",
-                                            "cannot become ", "cannot start ", "did ", "exited",
-                                            "failed ",        "has ",          "is ",  "no longer ",
-                                            "stopped ",       "verified ",     "was ", "would "};
-
-        for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
-                if (text_starts_with(text, verbs[i]))
-                        return true;
-        return false;
-}
-
-/* Returns the separator between the name of the resource and `text` in a message. The separator is a space if
- * `text` continues the sentence, and a colon if `text` is a message of its own. For most resource types,
- * an informational event is always a message of its own. */
-static const char *message_separator(const struct resource *r, enum resource_event event, const char *text)
-{
-        bool alone = (event == RESOURCE_EV_INFO || event == RESOURCE_EV_STRAY_GONE) &&
-                     !resource_type_of(&r->config)->notes_follow_name;
-
-        return !text[0] ? "" : alone || !starts_with_verb(text) ? ": " : " ";
-}
-
-void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text)
+void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text,
+                             const char *message)
 {
         struct resource_group *g = user;
-        char message[sizeof(g->reason)];
 
-        text_format(message, sizeof(message), "%s %s%s%s", r->ops->name, r->config.name,
-                    message_separator(r, event, text), text);
         if (group_on_independent_event(g, r, event, text, message)) {
                 group_run_state_machine(g);
                 return;

@@ -88,8 +88,8 @@ static void on_address_event(void *user, struct address *a, enum address_event e
                 /* This event normally completes a start. It also occurs for a resource that is already
                  * started, when the address was added again after its interface had disappeared and come
                  * back. That case is only logged. */
-                resource_report(r, r->state == RESOURCE_STARTED ? RESOURCE_EV_INFO : RESOURCE_EV_STARTED,
-                                "%s", text);
+                resource_report_phrase(
+                        r, r->state == RESOURCE_STARTED ? RESOURCE_EV_INFO : RESOURCE_EV_STARTED, "%s", text);
                 break;
         case ADDRESS_EV_REFUSED:
                 resource_report(r,
@@ -107,7 +107,7 @@ static void on_address_event(void *user, struct address *a, enum address_event e
         case ADDRESS_EV_LOST: resource_report(r, RESOURCE_EV_FAILED, "%s", text); break;
         case ADDRESS_EV_CARRIER_LOST: resource_report(r, RESOURCE_EV_INELIGIBLE, "%s", text); break;
         case ADDRESS_EV_CARRIER_RESTORED: resource_report(r, RESOURCE_EV_ELIGIBLE, "%s", text); break;
-        case ADDRESS_EV_VERIFIED:
+        case ADDRESS_EV_VERIFIED: resource_report_phrase(r, RESOURCE_EV_INFO, "%s", text); break;
         case ADDRESS_EV_UNVERIFIED:
         case ADDRESS_EV_REMOVED_AND_RESTORED:
         case ADDRESS_EV_ROUTE_STATUS:
@@ -117,8 +117,8 @@ static void on_address_event(void *user, struct address *a, enum address_event e
 
 static void on_reachability_changed(void *user, bool cut_off, const char *text)
 {
-        resource_report(user, cut_off ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
-                        "%s", text);
+        resource_report_phrase(
+                user, cut_off ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED, "%s", text);
 }
 
 static struct address_routes routes_from_config(const struct config_resource *c)
@@ -244,7 +244,7 @@ static void vip_resource_probe(struct resource *r)
         /* The group does not run on this node, so the address must be removed instead of being adopted as a
          * running resource. */
         if (r->on_standby) {
-                resource_report(
+                resource_report_phrase(
                         r, RESOURCE_EV_INFO,
                         "was found on an interface of this node, although its group is not running here; "
                         "removing it from the interface");
@@ -292,7 +292,7 @@ static void remove_stray_address(struct resource *r)
         a->stray.series_end = instant_add(now, STRAY_SERIES_GAP);
         a->stray.error = address_release(a->address);
         if (a->stray.count == 1 && !a->stray.error)
-                resource_report(
+                resource_report_phrase(
                         r, RESOURCE_EV_INFO,
                         "was added to this node by another program, although its group is not running "
                         "here; haven has removed it");

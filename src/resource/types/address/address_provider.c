@@ -254,12 +254,13 @@ static void report_assignment_change(struct address_provider *p)
 
         p->loss_reported = !p->loss_reported;
         if (!p->loss_reported)
-                resource_report(p->r, RESOURCE_EV_INFO, "is assigned to this node again by the provider");
+                resource_report_phrase(p->r, RESOURCE_EV_INFO,
+                                       "is assigned to this node again by the provider");
         else
-                resource_report(p->r, RESOURCE_EV_INFO, "is not assigned to this node, because %s; %s",
-                                describe_assignment(&p->cloud.state, view),
-                                p->cloud.state.passive ? "not assigning it during maintenance"
-                                                       : "assigning it again");
+                resource_report_phrase(p->r, RESOURCE_EV_INFO, "is not assigned to this node, because %s; %s",
+                                       describe_assignment(&p->cloud.state, view),
+                                       p->cloud.state.passive ? "not assigning it during maintenance"
+                                                              : "assigning it again");
 }
 
 static void decline_switchover(struct address_provider *p, const char *cause)
@@ -278,18 +279,18 @@ static void advance_switchover_api_check(struct address_provider *p)
                 decline_switchover(p, "the check of the provider's API has timed out");
         } else if (p->switchover.stage == SWITCHOVER_PASSED) {
                 p->switchover.stage = SWITCHOVER_NONE;
-                resource_report(p->r, RESOURCE_EV_INFO,
-                                "has passed the check of the provider's API before the switchover");
+                resource_report_phrase(p->r, RESOURCE_EV_INFO,
+                                       "has passed the check of the provider's API before the switchover");
         } else if (!p->r->ineligible) {
                 p->switchover.deadline = instant_add(instant_now(), SWITCHOVER_DECLINE_DURATION);
-                resource_report(p->r, RESOURCE_EV_INELIGIBLE,
-                                "has failed the check of the provider's API before the switchover");
+                resource_report_phrase(p->r, RESOURCE_EV_INELIGIBLE,
+                                       "has failed the check of the provider's API before the switchover");
         } else {
                 p->switchover.stage = SWITCHOVER_NONE;
-                resource_report(p->r,
-                                address_has_carrier(resource_get_address(p->r)) ? RESOURCE_EV_ELIGIBLE
-                                                                                : RESOURCE_EV_INFO,
-                                "has declined the switchover");
+                resource_report_phrase(p->r,
+                                       address_has_carrier(resource_get_address(p->r)) ? RESOURCE_EV_ELIGIBLE
+                                                                                       : RESOURCE_EV_INFO,
+                                       "has declined the switchover");
         }
 }
 
@@ -320,9 +321,9 @@ static void on_report_timer(void *user)
         p->avoided &= !s->confirmed;
         loop_timer_set_soon(p->timer);
         if (p->avoided != p->r->less_preferred)
-                resource_report(p->r,
-                                p->avoided ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
-                                "%s", p->avoided ? p->avoid_reason : "can be assigned to this node again");
+                resource_report_phrase(
+                        p->r, p->avoided ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
+                        "%s", p->avoided ? p->avoid_reason : "can be assigned to this node again");
         else if (starting && instant_reached(now, reconcile_usable_at(s)))
                 report_started(p);
         else if (s->wanted && !starting && (p->loss_reported ? s->confirmed : is_assignment_missing(p)))

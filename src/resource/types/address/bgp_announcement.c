@@ -198,7 +198,10 @@ static void on_daemon_report(void *user)
         else
                 describe_sessions(b, text, sizeof(text));
         loop_timer_set_soon(b->client.change_timer);
-        resource_report(b->r, event, "%s", text);
+        if (event == RESOURCE_EV_INFO)
+                resource_report_phrase(b->r, event, "%s", text);
+        else
+                resource_report(b->r, event, "%s", text);
 }
 
 int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_announcement)

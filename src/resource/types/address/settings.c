@@ -285,5 +285,4 @@ const struct resource_type resource_type_address = {
         .is_address = true,
         .probed_on_standby = true,
         .restarts_alone = true,
-        .notes_follow_name = true,
 };

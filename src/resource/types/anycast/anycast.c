@@ -136,8 +136,8 @@ static void report_error(struct resource *r, enum resource_event event, const ch
 {
         char cause[PRIVILEGE_TEXT_SIZE];
 
-        resource_report(r, event, "cannot be %s the loopback interface: %s", what,
-                        privilege_explain_error(CAP_NET_ADMIN, error, cause));
+        resource_report_phrase(r, event, "cannot be %s the loopback interface: %s", what,
+                               privilege_explain_error(CAP_NET_ADMIN, error, cause));
 }
 
 /* Reports that the resource is running. The refresh timer is set afterward, because every change of the

@@ -426,7 +426,7 @@ static void check_for_hang(struct database_resource *db)
                         resource_report(r, RESOURCE_EV_PRIMARY_LOST,
                                         "cannot serve clients, so haven kills it: %s", error);
                 else
-                        resource_report(
+                        resource_report_phrase(
                                 r, RESOURCE_EV_PRIMARY_LOST,
                                 "did not respond within the time set by 'hang-timeout', so haven kills it");
         } else if (r->state == RESOURCE_STOPPING && error == NULL && r->config.status_timeout.us > 0 &&
@@ -551,9 +551,9 @@ static bool database_resource_on_timeout(struct resource *r)
         struct database_resource *db = as_database_resource(r);
 
         if (resource_should_be_primary(r)) {
-                resource_report(r, RESOURCE_EV_PRIMARY_LOST,
-                                "did not become the primary within start-timeout%s%s",
-                                db->view.status.text[0] ? "; last status: " : "", db->view.status.text);
+                resource_report_phrase(
+                        r, RESOURCE_EV_PRIMARY_LOST, "did not become the primary within start-timeout%s%s",
+                        db->view.status.text[0] ? "; last status: " : "", db->view.status.text);
                 return true;
         }
         if (r->state == RESOURCE_STOPPING && is_declared_hung(db)) {

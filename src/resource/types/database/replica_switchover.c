@@ -52,8 +52,8 @@ static void handle_catch_up_timeout(struct replica_switchover *s, struct resourc
                         is->awaits_slots ? "lacks a failover slot" : "has not caught up");
                 return;
         }
-        resource_report(r, RESOURCE_EV_INELIGIBLE, "%s", declined);
-        resource_report(r, RESOURCE_EV_PREFERENCE_LOWERED, "%s", declined);
+        resource_report_phrase(r, RESOURCE_EV_INELIGIBLE, "%s", declined);
+        resource_report_phrase(r, RESOURCE_EV_PREFERENCE_LOWERED, "%s", declined);
 }
 
 void replica_switchover_check_catch_up(struct replica_switchover *s, struct resource *r,
@@ -64,10 +64,10 @@ void replica_switchover_check_catch_up(struct replica_switchover *s, struct reso
 
         if (epoch_is_none(s->epoch)) {
                 if (!lags && !is->awaits_slots)
-                        resource_report(r, RESOURCE_EV_PREFERENCE_RESTORED, "%s",
-                                        "is ready for a switchover again");
-                resource_report(r, RESOURCE_EV_ELIGIBLE, "%s",
-                                lags ? "is a lagging replica" : "is a replica");
+                        resource_report_phrase(r, RESOURCE_EV_PREFERENCE_RESTORED, "%s",
+                                               "is ready for a switchover again");
+                resource_report_phrase(r, RESOURCE_EV_ELIGIBLE, "%s",
+                                       lags ? "is a lagging replica" : "is a replica");
                 return;
         }
         if (r->ineligible || s->caught_up)

@@ -390,10 +390,10 @@ static void update_eligibility(struct resource *r)
         if (as_director_resource(r)->plan_error[0] && as_director_resource(r)->files_unread)
                 return;
         if (as_director_resource(r)->plan_error[0])
-                resource_report(r, RESOURCE_EV_INELIGIBLE, "cannot start on this node: %s",
-                                as_director_resource(r)->plan_error);
+                resource_report_phrase(r, RESOURCE_EV_INELIGIBLE, "cannot start on this node: %s",
+                                       as_director_resource(r)->plan_error);
         else
-                resource_report(r, RESOURCE_EV_ELIGIBLE, "can start on this node");
+                resource_report_phrase(r, RESOURCE_EV_ELIGIBLE, "can start on this node");
 }
 
 static void on_poll_timer(void *user)
@@ -449,8 +449,8 @@ static void on_files_polled(void *user, struct file_poll_result *result)
                 return;
         int error = plan_merge_config(config, &result->plan, result->error, result->error_text);
         if (apply_plan(r, &result->plan, error, result->error_text) == 0 && changed)
-                resource_report(r, RESOURCE_EV_INFO,
-                                "applied the changes in the ldirectord configuration files");
+                resource_report_phrase(r, RESOURCE_EV_INFO,
+                                       "applied the changes in the ldirectord configuration files");
         update_eligibility(r);
 }
 

@@ -108,5 +108,4 @@ const struct resource_type resource_type_director = {
         .freeze = FREEZE_BY_STOP,
         .ignores_addresses = true,
         .restarts_alone = true,
-        .notes_follow_name = true,
 };

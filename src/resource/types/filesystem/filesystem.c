@@ -281,12 +281,12 @@ static void check_for_mount_below(struct resource *r)
                                                   ? NULL
                                                   : mount_find_visible_below(&t, r->config.name);
         if (below && !is_configured_mount_point(r->context->setup.config, below->point))
-                resource_report(
+                resource_report_phrase(
                         r, RESOURCE_EV_INELIGIBLE,
                         "cannot be mounted, because it would hide %s, which is mounted on %s and must be unmounted first",
                         below->source, below->point);
         else
-                resource_report(r, RESOURCE_EV_ELIGIBLE, "%s", "no longer hides another mount");
+                resource_report_phrase(r, RESOURCE_EV_ELIGIBLE, "%s", "no longer hides another mount");
         mount_table_free(&t);
 }
 

@@ -239,12 +239,12 @@ static void report_preference(struct mirror_resource *m)
         const struct mirror_decision *d = &m->decision;
 
         if (!d->less_preferred)
-                resource_report(&m->r, RESOURCE_EV_PREFERENCE_RESTORED, "%s",
-                                "is no longer known to have older files than another node");
+                resource_report_phrase(&m->r, RESOURCE_EV_PREFERENCE_RESTORED, "%s",
+                                       "is no longer known to have older files than another node");
         else if (d->newer_node >= 0)
-                resource_report(&m->r, RESOURCE_EV_PREFERENCE_LOWERED,
-                                "has older files than %s, so that node is preferred%s",
-                                node_name(m, d->newer_node), d->yields ? "" : " in a failover");
+                resource_report_phrase(&m->r, RESOURCE_EV_PREFERENCE_LOWERED,
+                                       "has older files than %s, so that node is preferred%s",
+                                       node_name(m, d->newer_node), d->yields ? "" : " in a failover");
 }
 
 /* Returns true if this replica may be the target of a switchover although it lags too much for a failover.
@@ -319,10 +319,11 @@ void mirror_update_eligibility(struct mirror_resource *m)
         if (m->switchover_only)
                 text_format(m->text, sizeof(m->text), "is not ready for a failover: %s", why);
         if (m->switchover_only && !was_limited)
-                resource_report(&m->r, RESOURCE_EV_INFO, "%s", m->text);
+                resource_report_phrase(&m->r, RESOURCE_EV_INFO, "%s", m->text);
         if (fit) {
                 m->ineligible_reason[0] = '\0';
-                resource_report(&m->r, RESOURCE_EV_ELIGIBLE, "%s", "is eligible to become the primary");
+                resource_report_phrase(&m->r, RESOURCE_EV_ELIGIBLE, "%s",
+                                       "is eligible to become the primary");
                 return;
         }
         text_format(m->text, sizeof(m->text), "%s%s%s", why, m->status.progress[0] ? "; " : "",
@@ -332,6 +333,6 @@ void mirror_update_eligibility(struct mirror_resource *m)
                 /* The reason for being ineligible has changed. Clear the flag, because resource_report()
                  * would otherwise drop the event as a repetition. */
                 m->r.ineligible = false;
-                resource_report(&m->r, RESOURCE_EV_INELIGIBLE, "is not ready: %s", why);
+                resource_report_phrase(&m->r, RESOURCE_EV_INELIGIBLE, "is not ready: %s", why);
         }
 }

@@ -357,7 +357,7 @@ static void approve_or_refuse_promotion(struct mirror_resource *m)
         if (m->status.mark == MIRROR_TREE_REPLICATED && m->decision.verdict.obstacle != MIRROR_READY) {
                 mirror_explain_obstacle(m, why, sizeof(why));
                 mirror_update_eligibility(m);
-                resource_report(&m->r, RESOURCE_EV_PRIMARY_LOST, "cannot become the primary: %s", why);
+                resource_report_phrase(&m->r, RESOURCE_EV_PRIMARY_LOST, "cannot become the primary: %s", why);
                 return;
         }
         m->promotion_approved = true;
@@ -366,7 +366,7 @@ static void approve_or_refuse_promotion(struct mirror_resource *m)
         send_desired_state(m);
         const char *large = m->status.large_files;
         if (m->status.mark == MIRROR_TREE_REPLICATED && m->status.unfinished > 0)
-                resource_report(
+                resource_report_phrase(
                         &m->r, RESOURCE_EV_INFO,
                         "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary%s%s. When the previous primary is back, run 'haven files' on it to find the newer versions",
                         (unsigned long long)m->status.unfinished, m->status.unfinished > 1 ? "s" : "",
@@ -378,7 +378,7 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
         struct resource *r = &m->r;
 
         if (m->has_status && status->quarantined_count > m->status.quarantined_count)
-                resource_report(
+                resource_report_phrase(
                         r, RESOURCE_EV_INFO,
                         "has quarantined files that the primary does not have (%llu new); run 'haven files' on %s to list them",
                         (unsigned long long)(status->quarantined_count - m->status.quarantined_count),

@@ -82,5 +82,4 @@ const struct resource_type resource_type_mirror = {
         .same_instance = resource_always_same_instance,
         .freeze = FREEZE_NOT_NEEDED,
         .ignores_addresses = true,
-        .notes_follow_name = true,
 };

@@ -52,7 +52,7 @@ void mirror_check_catch_up_progress(struct mirror_resource *m)
         }
         if (caught_up || !m->planned || !mirror_has_remote_primary(m)) {
                 c->since = c->timed_out_at = INSTANT_LONG_AGO;
-                resource_report(
+                resource_report_phrase(
                         &m->r, RESOURCE_EV_INFO, "%s",
                         caught_up
                                 ? "has caught up with the primary"
@@ -165,7 +165,7 @@ static bool publish_final_position(struct mirror_resource *m)
         m->stop.awaiting_propagation = m->stop.planned && (m->stop.failover_blocked || !safe);
         m->stop.demoted = true;
         if (!safe && !gone && m->desired.others[0] && !m->decision.yields)
-                resource_report(
+                resource_report_phrase(
                         &m->r, RESOURCE_EV_INFO, "stopped before its last changes were replicated; %s",
                         m->stop.planned
                                 ? "keep this node online until the group has started here again, because haven will not start the group on a node that is missing these changes"

@@ -350,7 +350,7 @@ static void handle_failed_probe(struct ocf_resource *o, const char *text)
         o->found_failed = true;
         resource_set_seen_running(&o->p.r, true);
         resource_report(&o->p.r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
-        resource_report(&o->p.r, RESOURCE_EV_FAILED, "was found in a failed state: %s", text);
+        resource_report_phrase(&o->p.r, RESOURCE_EV_FAILED, "was found in a failed state: %s", text);
 }
 
 static void probe_after_executable_check(void *user, int error)
@@ -408,9 +408,9 @@ static void on_probe_done(struct ocf_resource *o, const struct action_result *re
 static void finish_reload(struct program_resource *p, const char *error)
 {
         if (error) {
-                resource_report(&p->r, RESOURCE_EV_FAILED,
-                                "failed to apply its changed parameters (action " RELOAD_ACTION "): %s",
-                                error);
+                resource_report_phrase(
+                        &p->r, RESOURCE_EV_FAILED,
+                        "failed to apply its changed parameters (action " RELOAD_ACTION "): %s", error);
                 return;
         }
         program_run_health_check_now(&p->r);

@@ -104,7 +104,8 @@ static void on_start_failed(struct promotable_resource *p, enum resource_event e
                                   p->failure_reason);
 }
 
-void promotable_on_instance_event(void *user, struct resource *r, enum resource_event event, const char *text)
+void promotable_on_instance_event(void *user, struct resource *r, enum resource_event event, const char *text,
+                                  const char *message)
 {
         struct promotable_resource *p = user;
         enum instance_role was = p->role;
@@ -378,7 +379,10 @@ static bool report(struct promotable_resource *p, enum resource_event event, con
                    const char *text)
 {
         promotable_schedule_step(p);
-        resource_report(&p->r, event, "%s%s", prefix, text);
+        if (event == RESOURCE_EV_INFO)
+                resource_report(&p->r, event, "%s%s", prefix, text);
+        else
+                resource_report_phrase(&p->r, event, "%s%s", prefix, text);
         return true;
 }
 

@@ -561,7 +561,7 @@ static void on_guard_exit(void *user, int status)
                                 "%s",
                                 exec_failed ? "the command cannot be executed; see the log of havend" : how);
         } else {
-                resource_report(&p->r, RESOURCE_EV_FAILED, "%s", how);
+                resource_report_phrase(&p->r, RESOURCE_EV_FAILED, "%s", how);
         }
 }
 

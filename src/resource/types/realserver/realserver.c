@@ -95,7 +95,7 @@ static bool realserver_on_timeout(struct resource *r)
                 return false;
         int done = loopback_vip_add(&l, why);
         if (done < 0) {
-                resource_report(r, RESOURCE_EV_FAILED, "cannot be restored: %s", why);
+                resource_report_phrase(r, RESOURCE_EV_FAILED, "cannot be restored: %s", why);
                 return true;
         }
         if (done > 0)

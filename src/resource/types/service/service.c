@@ -383,7 +383,7 @@ static void handle_unit_state_while_frozen(struct service_resource *s, const str
         if (!why)
                 return;
         s->frozen = false;
-        resource_report(&s->r, RESOURCE_EV_FAILED, "%s", why);
+        resource_report_phrase(&s->r, RESOURCE_EV_FAILED, "%s", why);
 }
 
 /* Reports that a stuck unit does not run, and tries the only remedy short of a reboot. */
@@ -477,8 +477,8 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 return;
         }
         if (is_unit_down(state) || s->stuck) {
-                resource_report(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.service.unit,
-                                state->active);
+                resource_report_phrase(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.service.unit,
+                                       state->active);
                 return;
         }
         s->external_job_seen = s->external_job_seen && !s->up;
@@ -719,11 +719,12 @@ static bool on_unstable_period_end(struct service_resource *s)
         }
         text_copy(why, sizeof(why), r->text);
         if (s->stopped_externally)
-                resource_report(r, RESOURCE_EV_FAILED, "is down: %s", why);
+                resource_report_phrase(r, RESOURCE_EV_FAILED, "is down: %s", why);
         else
-                resource_report(r, RESOURCE_EV_FAILED,
-                                "is down: %s; the systemd unit stopped running %s ago and has not recovered",
-                                why, duration_format(span_between(s->unstable_since, instant_now()), time));
+                resource_report_phrase(
+                        r, RESOURCE_EV_FAILED,
+                        "is down: %s; the systemd unit stopped running %s ago and has not recovered", why,
+                        duration_format(span_between(s->unstable_since, instant_now()), time));
         return true;
 }
 
