@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/director/director.h"
-#include "resource/engine/group/group.h"
+#include "resource/engine/group/group_internal.h"
 #include "resource/engine/nonlocal_bind.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/types/address/bgp_daemon.h"
@@ -53,7 +53,7 @@ static void on_group_report(void *user, struct resource_group *g, enum engine_re
         struct engine *e = user;
         struct engine_report report = {.type = kind,
                                        .group = find_group_index(e, g),
-                                       .epoch = resource_group_epoch(g),
+                                       .epoch = g->epoch,
                                        .resource = resource,
                                        .text = text};
 
@@ -68,8 +68,8 @@ static void report_ineligible_resources(void *user)
         struct engine *e = user;
 
         for (size_t i = 0; i < e->group_count; i++)
-                for (size_t j = 0; j < resource_group_size(e->group[i]); j++) {
-                        const struct resource *r = resource_group_get_resource(e->group[i], j);
+                for (size_t j = 0; j < e->group[i]->count; j++) {
+                        const struct resource *r = e->group[i]->resource[j];
                         if (r->ineligible && !config_resource_is_independent(&r->config))
                                 on_group_report(e, e->group[i], ENGINE_INELIGIBLE, RESOURCE_NONE,
                                                 resource_get_address(r) ? resource_status_detail(r)
@@ -158,7 +158,7 @@ void engine_migrate_group(struct engine *e, int group, struct engine_epoch epoch
 
 void engine_forbid_start(struct engine *e, int group, bool forbidden)
 {
-        resource_group_forbid_start(group_at(e, group), forbidden);
+        group_at(e, group)->start_forbidden = forbidden;
 }
 
 void engine_renew_lease(struct engine *e, instant lease_end)
@@ -185,7 +185,7 @@ uint32_t engine_kept_connections(struct engine *e, int group)
 
 void engine_enable_early_release(struct engine *e, int group)
 {
-        resource_group_enable_early_release(group_at(e, group));
+        group_at(e, group)->release_early = true;
 }
 
 void engine_on_lease_expired(struct engine *e, int group)
@@ -222,7 +222,7 @@ void engine_set_maintenance(struct engine *e, bool on)
 
 bool engine_in_maintenance(const struct engine *e, int group)
 {
-        return resource_group_has_maintenance(group_at(e, group));
+        return group_maintenance_defers_recovery(group_at(e, group), 0);
 }
 
 void engine_start_address_probes(struct engine *e, int group)
@@ -232,41 +232,82 @@ void engine_start_address_probes(struct engine *e, int group)
 
 void engine_cancel_address_probes(struct engine *e, int group)
 {
-        resource_group_cancel_address_probes(group_at(e, group));
+        const struct resource_group *g = group_at(e, group);
+
+        for (size_t i = 0; i < g->count; i++) {
+                struct address *a = resource_get_address(g->resource[i]);
+                if (a)
+                        address_cancel_early_probe(a);
+        }
 }
 
+/* Calls the `set_ready` operation of each resource that has one. This function runs at every heartbeat, and a
+ * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact
+ * so that later calls skip the loop. */
 void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool held)
 {
-        resource_group_set_standby_readiness(group_at(e, group), ready, held);
+        struct resource_group *g = group_at(e, group);
+
+        if (g->has_no_ready_op)
+                return;
+        g->has_no_ready_op = true;
+        for (size_t i = 0; i < g->count; i++) {
+                if (!g->resource[i]->ops->set_ready)
+                        continue;
+                g->has_no_ready_op = false;
+                g->resource[i]->ops->set_ready(g->resource[i], ready, held);
+        }
+}
+
+/* Returns true if a resource that uses the group's replicated data is being stopped. Every resource except
+ * the replicated data itself counts as such a user. */
+static bool are_data_users_stopping(const struct resource_group *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (!g->resource[i]->ops->set_replication && g->resource[i]->state == RESOURCE_STOPPING)
+                        return true;
+        return false;
 }
 
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
                             bool shut_down)
 {
-        resource_group_set_replication(group_at(e, group), instructions, shut_down);
+        const struct resource_group *g = group_at(e, group);
+
+        if (!instructions && group_in_maintenance(g))
+                /* A reload has removed this node from the group. Its replica must not be shut down until
+                 * maintenance has ended. */
+                return;
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->ops->set_replication)
+                        g->resource[i]->ops->set_replication(g->resource[i], instructions, shut_down,
+                                                             are_data_users_stopping(g));
 }
 
 void engine_set_replica_placement(struct engine *e, int group, const struct replica_placement *placement)
 {
         const struct resource_group *g = group_at(e, group);
 
-        for (size_t i = 0; i < resource_group_size(g); i++)
-                resource_set_replica_placement((struct resource *)resource_group_get_resource(g, i),
-                                               placement);
+        for (size_t i = 0; i < g->count; i++)
+                resource_set_replica_placement(g->resource[i], placement);
 }
 
 void engine_set_group_owner(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned)
 {
-        resource_group_set_owner(group_at(e, group), owner, epoch, planned);
+        const struct resource_group *g = group_at(e, group);
+
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->ops->set_owner)
+                        g->resource[i]->ops->set_owner(g->resource[i], owner, epoch, planned);
 }
 
 const struct replica_view *engine_get_replica_view(const struct engine *e, int group)
 {
         const struct resource_group *g = group_at(e, group);
 
-        for (size_t i = 0; i < resource_group_size(g); i++)
-                if (resource_get_replica_view(resource_group_get_resource(g, i)))
-                        return resource_get_replica_view(resource_group_get_resource(g, i));
+        for (size_t i = 0; i < g->count; i++)
+                if (resource_get_replica_view(g->resource[i]))
+                        return resource_get_replica_view(g->resource[i]);
         return NULL;
 }
 
@@ -289,14 +330,18 @@ bool engine_is_stopping(const struct engine *e)
 
 void engine_announce_addresses(struct engine *e, int group)
 {
-        resource_group_announce_vips(group_at(e, group));
+        const struct resource_group *g = group_at(e, group);
+
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->ops->announce && g->resource[i]->state == RESOURCE_STARTED)
+                        g->resource[i]->ops->announce(g->resource[i]);
 }
 
 static struct resource_group *take_group_by_name(struct resource_group **old, size_t count, const char *name)
 {
         for (size_t i = 0; i < count; i++) {
                 struct resource_group *g = old[i];
-                if (g && !strcmp(resource_group_name(g), name)) {
+                if (g && !strcmp(g->name, name)) {
                         old[i] = NULL;
                         return g;
                 }
@@ -422,8 +467,7 @@ size_t engine_resource_count(const struct engine *e, int group)
 {
         const struct resource_group *g = group_at(e, group);
 
-        return resource_group_has_queued_reload(g) ? e->context.setup.config->group[group].resource_count
-                                                   : resource_group_size(g);
+        return g->reload_queued ? e->context.setup.config->group[group].resource_count : g->count;
 }
 
 /* Returns the detail text for the status of a resource. Some types have more to show than their last event,
@@ -453,8 +497,8 @@ static const char *resource_status_detail(const struct resource *r)
 static const struct resource *find_resource(const struct resource_group *g,
                                             const struct config_resource *config)
 {
-        for (size_t i = 0; i < resource_group_size(g); i++) {
-                const struct resource *r = resource_group_get_resource(g, i);
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
                 if (r->config.kind == config->kind && strcmp(r->config.name, config->name) == 0)
                         return r;
         }
@@ -464,10 +508,9 @@ static const struct resource *find_resource(const struct resource_group *g,
 struct engine_resource_view engine_get_resource_view(const struct engine *e, int group, size_t i)
 {
         const struct resource_group *g = group_at(e, group);
-        const struct config_resource *config = resource_group_has_queued_reload(g)
-                                                       ? &e->context.setup.config->group[group].resource[i]
-                                                       : NULL;
-        const struct resource *r = config ? find_resource(g, config) : resource_group_get_resource(g, i);
+        const struct config_resource *config =
+                g->reload_queued ? &e->context.setup.config->group[group].resource[i] : NULL;
+        const struct resource *r = config ? find_resource(g, config) : g->resource[i];
 
         if (config && !r)
                 return (struct engine_resource_view){
@@ -499,8 +542,8 @@ struct director *engine_get_director(const struct engine *e, int group, size_t i
 {
         const struct resource_group *g = group_at(e, group);
 
-        for (size_t j = 0; j < resource_group_size(g); j++) {
-                struct director *d = resource_get_director(resource_group_get_resource(g, j));
+        for (size_t j = 0; j < g->count; j++) {
+                struct director *d = resource_get_director(g->resource[j]);
                 if (d && i-- == 0)
                         return d;
         }
@@ -514,15 +557,17 @@ const char *engine_restart_resource(struct engine *e, int group, size_t resource
 
 bool engine_is_restarting(const struct engine *e, int group)
 {
-        return resource_group_is_restarting(group_at(e, group));
+        const struct resource_group *g = group_at(e, group);
+
+        return g->was_fully_started && (g->recovering || g->reloading);
 }
 
 bool engine_lacks_usable_data(const struct engine *e, int group)
 {
         const struct resource_group *g = group_at(e, group);
 
-        for (size_t i = 0; i < resource_group_size(g); i++) {
-                const struct resource *r = resource_group_get_resource(g, i);
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
                 /* A virtual IP that refuses a switchover because of its cloud provider is treated like
                  * unusable data. In both cases, the group must stay on its current node. */
                 if (r->ineligible && !config_resource_is_independent(&r->config) &&
@@ -539,8 +584,8 @@ struct engine_interfaces engine_get_interfaces(const struct engine *e, int group
         const struct resource_group *g = group_at(e, group);
         struct engine_interfaces found = {0};
 
-        for (size_t i = 0; i < resource_group_size(g); i++) {
-                const struct resource *r = resource_group_get_resource(g, i);
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
                 if (config_resource_is_independent(&r->config))
                         continue;
                 if (resource_lacks_interface(r)) {
@@ -562,12 +607,19 @@ void engine_allow_partial_start(struct engine *e, int group, bool allowed)
 
 void engine_forbid_restarts(struct engine *e, int group, bool forbidden)
 {
-        resource_group_forbid_restarts(group_at(e, group), forbidden);
+        group_at(e, group)->restarts_forbidden = forbidden;
 }
 
 enum engine_progress engine_get_progress(const struct engine *e, int group)
 {
-        return resource_group_get_progress(group_at(e, group));
+        const struct resource_group *g = group_at(e, group);
+
+        if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->stop_queue_count > 0)
+                return ENGINE_PROGRESS_NOT_UP;
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->state != RESOURCE_STARTED && !group_runs_without(g, g->resource[i]))
+                        return ENGINE_PROGRESS_NOT_UP;
+        return group_lacks_needed_resource(g) ? ENGINE_PROGRESS_UP_IN_PART : ENGINE_PROGRESS_UP;
 }
 
 void engine_report_problems(struct engine *e, const struct problem_sink *to)
@@ -584,8 +636,8 @@ struct address *engine_get_address(const struct engine *e, int group, size_t i)
 {
         const struct resource_group *g = group_at(e, group);
 
-        for (size_t j = 0; j < resource_group_size(g); j++) {
-                struct address *a = resource_get_address(resource_group_get_resource(g, j));
+        for (size_t j = 0; j < g->count; j++) {
+                struct address *a = resource_get_address(g->resource[j]);
                 if (a && i-- == 0)
                         return a;
         }

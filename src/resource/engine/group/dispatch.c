@@ -74,50 +74,11 @@ void resource_group_prepare_start(struct resource_group *g)
                         g->resource[i]->ops->prepare(g->resource[i]);
 }
 
-void resource_group_cancel_address_probes(struct resource_group *g)
-{
-        for (size_t i = 0; i < g->count; i++) {
-                struct address *a = resource_get_address(g->resource[i]);
-                if (a)
-                        address_cancel_early_probe(a);
-        }
-}
-
-void resource_group_announce_vips(struct resource_group *g)
-{
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->announce && g->resource[i]->state == RESOURCE_STARTED)
-                        g->resource[i]->ops->announce(g->resource[i]);
-}
-
-/* Calls the `set_ready` operation of each resource that has one. This function runs at every heartbeat, and a
- * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact
- * so that later calls skip the loop. */
-void resource_group_set_standby_readiness(struct resource_group *g, bool ready, bool held)
-{
-        if (g->has_no_ready_op)
-                return;
-        g->has_no_ready_op = true;
-        for (size_t i = 0; i < g->count; i++) {
-                if (!g->resource[i]->ops->set_ready)
-                        continue;
-                g->has_no_ready_op = false;
-                g->resource[i]->ops->set_ready(g->resource[i], ready, held);
-        }
-}
-
 void resource_group_teardown(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ops->teardown)
                         g->resource[i]->ops->teardown(g->resource[i]);
-}
-
-void resource_group_set_owner(struct resource_group *g, int owner, struct engine_epoch epoch, bool planned)
-{
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->set_owner)
-                        g->resource[i]->ops->set_owner(g->resource[i], owner, epoch, planned);
 }
 
 bool group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r)
@@ -142,29 +103,6 @@ bool group_delays_switchover(struct resource_group *g)
         return any;
 }
 
-/* Returns true if a resource that uses the group's replicated data is being stopped. Every resource except
- * the replicated data itself counts as such a user. */
-static bool are_data_users_stopping(const struct resource_group *g)
-{
-        for (size_t i = 0; i < g->count; i++)
-                if (!g->resource[i]->ops->set_replication && g->resource[i]->state == RESOURCE_STOPPING)
-                        return true;
-        return false;
-}
-
-void resource_group_set_replication(struct resource_group *g,
-                                    const struct replication_instructions *instructions, bool shut_down)
-{
-        if (!instructions && group_in_maintenance(g))
-                /* A reload has removed this node from the group. Its replica must not be shut down until
-                 * maintenance has ended. */
-                return;
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->set_replication)
-                        g->resource[i]->ops->set_replication(g->resource[i], instructions, shut_down,
-                                                             are_data_users_stopping(g));
-}
-
 bool resource_group_is_stopping(const struct resource_group *g)
 {
         /* Do not count a stop that has already failed. It is retried indefinitely, and a shutdown that waited
@@ -178,51 +116,6 @@ bool resource_group_is_stopping(const struct resource_group *g)
                 if (g->resource[i]->state == RESOURCE_STOPPING)
                         return true;
         return group_migration_delays_shutdown(g);
-}
-
-const char *resource_group_name(const struct resource_group *g)
-{
-        return g->name;
-}
-
-struct engine_epoch resource_group_epoch(const struct resource_group *g)
-{
-        return g->epoch;
-}
-
-bool resource_group_has_queued_reload(const struct resource_group *g)
-{
-        return g->reload_queued;
-}
-
-size_t resource_group_size(const struct resource_group *g)
-{
-        return g->count;
-}
-
-const struct resource *resource_group_get_resource(const struct resource_group *g, size_t i)
-{
-        return g->resource[i];
-}
-
-bool resource_group_is_restarting(const struct resource_group *g)
-{
-        return g->was_fully_started && (g->recovering || g->reloading);
-}
-
-void resource_group_forbid_restarts(struct resource_group *g, bool forbidden)
-{
-        g->restarts_forbidden = forbidden;
-}
-
-enum engine_progress resource_group_get_progress(const struct resource_group *g)
-{
-        if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->stop_queue_count > 0)
-                return ENGINE_PROGRESS_NOT_UP;
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->state != RESOURCE_STARTED && !group_runs_without(g, g->resource[i]))
-                        return ENGINE_PROGRESS_NOT_UP;
-        return group_lacks_needed_resource(g) ? ENGINE_PROGRESS_UP_IN_PART : ENGINE_PROGRESS_UP;
 }
 
 bool resource_group_is_idle(const struct resource_context *world, const char *name)

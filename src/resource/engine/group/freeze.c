@@ -72,11 +72,6 @@ void resource_group_freeze(struct resource_group *g)
         group_run_state_machine(g);
 }
 
-void resource_group_enable_early_release(struct resource_group *g)
-{
-        g->release_early = true;
-}
-
 bool group_stops_after_release(const struct resource_group *g, const struct resource *r)
 {
         return r->config.warm ||

@@ -25,23 +25,17 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
                           bool probe);
 void resource_group_stop(struct resource_group *g);
 void resource_group_freeze(struct resource_group *g);
-void resource_group_enable_early_release(struct resource_group *g);
 void resource_group_keep_connections(struct resource_group *g, span time);
 uint32_t resource_group_kept_connections(const struct resource_group *g);
 void resource_group_allow_partial_start(struct resource_group *g, bool allowed);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
-bool resource_group_is_restarting(const struct resource_group *g);
-void resource_group_forbid_restarts(struct resource_group *g, bool forbidden);
-enum engine_progress resource_group_get_progress(const struct resource_group *g);
 bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool keep);
 void resource_group_renew_lease(struct resource_group *g);
 void resource_group_on_lease_expired(struct resource_group *g);
 /* Begins the work that can precede the start, such as duplicate address probes. */
 void resource_group_prepare_start(struct resource_group *g);
-void resource_group_cancel_address_probes(struct resource_group *g);
 /* Applies the maintenance settings that are now in effect. Returns true if they have changed. */
 bool resource_group_set_maintenance(struct resource_group *g, struct engine_maintenance now);
-bool resource_group_has_maintenance(const struct resource_group *g);
 /* Sets the `maintenance` flag of each resource from the group's maintenance settings. Must be called again
  * after a reload, which can create new resources. */
 void resource_group_mark_maintenance(struct resource_group *g);
@@ -57,20 +51,14 @@ void resource_group_end_maintenance(struct resource_group *g);
  * node although it is not the owner (see stray_resources.c). Call this function periodically, and when
  * maintenance begins. */
 void group_refresh_stray_note(struct resource_group *g);
-void resource_group_announce_vips(struct resource_group *g);
-void resource_group_set_standby_readiness(struct resource_group *g, bool ready, bool held);
 void resource_group_teardown(struct resource_group *g);
-void resource_group_set_owner(struct resource_group *g, int owner, struct engine_epoch epoch, bool planned);
-void resource_group_set_replication(struct resource_group *g,
-                                    const struct replication_instructions *instructions, bool shut_down);
 /* Applies a reloaded configuration. Changed resources are replaced in place, and the resources after them are
  * restarted (reload.c). Returns 0, or a negative errno if nothing was changed because of an error. */
 int resource_group_reload(struct resource_group *g, const struct config_group *config);
 
-/* See engine_migrate_group() and engine_forbid_start(). */
+/* See engine_migrate_group(). */
 void resource_group_migrate(struct resource_group *g, struct engine_epoch epoch,
                             enum engine_migration_step step, const char *peer);
-void resource_group_forbid_start(struct resource_group *g, bool forbidden);
 /* Returns the state that the status shows for a resource that is being migrated, or NULL. */
 const char *resource_group_migration_state(const struct resource_group *g);
 
@@ -86,17 +74,10 @@ bool group_resources_differ(const struct config_group *a, const struct config_gr
 bool resource_group_refuses_reload(const struct resource_group *g, char *text, size_t size);
 
 bool resource_group_is_stopping(const struct resource_group *g);
-const char *resource_group_name(const struct resource_group *g);
-struct engine_epoch resource_group_epoch(const struct resource_group *g);
-/* Returns true if a reload has not been applied yet, so that the resources are still those of an earlier
- * configuration. */
-bool resource_group_has_queued_reload(const struct resource_group *g);
 /* Returns true if the resource is running, or might be running, although the group is not on this node. */
 bool resource_group_is_stray_resource(const struct resource_group *g, const struct resource *r);
 /* Returns why an independent resource is not in the state in which it should be, or NULL. */
 const char *resource_independent_failure(const struct resource *r);
-size_t resource_group_size(const struct resource_group *g);
-const struct resource *resource_group_get_resource(const struct resource_group *g, size_t i);
 /* Returns true if no resource of the named group is running, starting or stopping on this node. */
 bool resource_group_is_idle(const struct resource_context *world, const char *name);
 void resource_group_report_problems(struct resource_group *g, const struct problem_sink *to);

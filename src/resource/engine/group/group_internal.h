@@ -1,4 +1,4 @@
-/* The internal state of a group, for this directory only. All other code uses group.h.
+/* The internal state of a group, for the engine only. All other code uses group.h.
  *
  *   group.c            the steps of starting, stopping and recovering
  *   resource_events.c  events from resources, and the response to failures
@@ -43,7 +43,7 @@ struct resource_group {
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
-        /* Caches that no resource has a `set_ready` operation, so that resource_group_set_standby_readiness()
+        /* Caches that no resource has a `set_ready` operation, so that engine_set_standby_readiness()
          * can skip its loop. */
         bool has_no_ready_op;
         /* The resources that a reload must stop, in reverse order, before anything else is stopped or

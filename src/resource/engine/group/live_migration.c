@@ -265,11 +265,6 @@ void resource_group_migrate(struct resource_group *g, struct engine_epoch epoch,
         loop_timer_set(m->timer, SPAN_ZERO);
 }
 
-void resource_group_forbid_start(struct resource_group *g, bool forbidden)
-{
-        g->start_forbidden = forbidden;
-}
-
 const char *resource_group_migration_state(const struct resource_group *g)
 {
         return !g->migration->active ? NULL : is_source_node(g->migration) ? "stopping" : "starting";

@@ -47,11 +47,6 @@ bool group_maintenance_defers_recovery(const struct resource_group *g, size_t fr
         return group_in_maintenance(g);
 }
 
-bool resource_group_has_maintenance(const struct resource_group *g)
-{
-        return group_maintenance_defers_recovery(g, 0);
-}
-
 /* Maintenance forbids a reload that changes the group's resources only if the group is active on this node,
  * because otherwise the reload starts and stops nothing here. A group also counts as active if it has a
  * database, mirror or promotable agent, because these keep a replica running on every node. */
