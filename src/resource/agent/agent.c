@@ -2,6 +2,7 @@
  * output. */
 #include "resource/agent/agent.h"
 
+#include "base/array.h"
 #include "base/child/environment.h"
 #include "base/redact.h"
 #include "base/text.h"
@@ -18,8 +19,7 @@
 #define AGENT_TEMP_DIR     "/run/resource-agents"
 #define EXIT_REASON_PREFIX "ocf-exit-reason:"
 /* The Pacemaker feature set that haven claims; some agents check it. */
-#define CRM_FEATURE_SET        "3.16.2"
-#define STANDARD_VARIABLES_MAX 32 /* The maximum number of variables that add_standard_variables() adds. */
+#define CRM_FEATURE_SET "3.16.2"
 
 const char *agent_root_directory(void)
 {
@@ -57,88 +57,115 @@ void agent_create_temp_directory(void)
 
 /* --- Environment --- */
 
-struct env_list {
-        char **text;
-        size_t count;
-        bool failed;
-};
-
-static void add_variable(struct env_list *l, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-static void add_variable(struct env_list *l, const char *format, ...)
+void variable_list_add(struct variable_list *list, const char *format, ...)
 {
         va_list args;
 
+        list->failed = list->failed || !ARRAY_RESERVE(list->text, list->capacity, list->count + 2);
+        if (list->failed)
+                return;
         va_start(args, format);
-        if (!l->failed && vasprintf(&l->text[l->count++], format, args) == -1) {
-                l->text[l->count - 1] = NULL;
-                l->failed = true;
-        }
+        if (vasprintf(&list->text[list->count], format, args) == -1)
+                list->failed = true;
+        else
+                list->count++;
         va_end(args);
+        list->text[list->count] = NULL;
 }
 
-static void add_standard_variables(struct env_list *l, const struct agent_call *call)
+void variable_list_extend(struct variable_list *list, const char *first, const char *second)
+{
+        if (list->failed)
+                return;
+        size_t used = strlen(list->text[list->count - 1]), more = strlen(first) + strlen(second) + 1;
+        char *text = realloc(list->text[list->count - 1], used + more);
+        if (!text) {
+                list->failed = true;
+                return;
+        }
+        snprintf(text + used, more, "%s%s", first, second);
+        list->text[list->count - 1] = text;
+}
+
+void variable_list_add_lines(struct variable_list *list, const char *name, char *const *lines)
+{
+        variable_list_add(list, "%s=", name);
+        for (; lines && *lines; lines++)
+                variable_list_extend(list, *lines, lines[1] ? "\n" : "");
+}
+
+char **variable_list_finish(struct variable_list *list)
+{
+        if (!list->failed)
+                return list->text;
+        argv_free(list->text);
+        return NULL;
+}
+
+static void add_standard_variables(struct variable_list *l, const struct agent_call *call)
 {
         const struct config_resource *r = call->resource;
         int provider = (int)strcspn(config_as_ocf(r)->agent, ":");
 
-        add_variable(l, "PATH=%s%s%s", call->tools_dir ? call->tools_dir : "", call->tools_dir ? ":" : "",
-                     CHILD_SEARCH_PATH);
+        variable_list_add(l, "PATH=%s%s%s", call->tools_dir ? call->tools_dir : "",
+                          call->tools_dir ? ":" : "", CHILD_SEARCH_PATH);
         if (call->tools_dir)
-                add_variable(l, "HA_SBIN_DIR=%s", call->tools_dir);
-        add_variable(l, "LC_ALL=C");
-        add_variable(l, "OCF_ROOT=%s", agent_root_directory());
-        add_variable(l, "OCF_RA_VERSION_MAJOR=1");
-        add_variable(l, "OCF_RA_VERSION_MINOR=1");
-        add_variable(l, "OCF_RESOURCE_INSTANCE=%s", r->name);
-        add_variable(l, "OCF_RESOURCE_PROVIDER=%.*s", provider, config_as_ocf(r)->agent);
-        add_variable(l, "OCF_RESOURCE_TYPE=%s",
-                     config_as_ocf(r)->agent[provider] ? config_as_ocf(r)->agent + provider + 1 : "");
-        add_variable(l, "OCF_EXIT_REASON_PREFIX=" EXIT_REASON_PREFIX);
-        add_variable(l, "OCF_OUTPUT_FORMAT=text");
-        add_variable(l, "HA_RSCTMP=" AGENT_TEMP_DIR);
+                variable_list_add(l, "HA_SBIN_DIR=%s", call->tools_dir);
+        variable_list_add(l, "LC_ALL=C");
+        variable_list_add(l, "OCF_ROOT=%s", agent_root_directory());
+        variable_list_add(l, "OCF_RA_VERSION_MAJOR=1");
+        variable_list_add(l, "OCF_RA_VERSION_MINOR=1");
+        variable_list_add(l, "OCF_RESOURCE_INSTANCE=%s", r->name);
+        variable_list_add(l, "OCF_RESOURCE_PROVIDER=%.*s", provider, config_as_ocf(r)->agent);
+        variable_list_add(l, "OCF_RESOURCE_TYPE=%s",
+                          config_as_ocf(r)->agent[provider] ? config_as_ocf(r)->agent + provider + 1 : "");
+        variable_list_add(l, "OCF_EXIT_REASON_PREFIX=" EXIT_REASON_PREFIX);
+        variable_list_add(l, "OCF_OUTPUT_FORMAT=text");
+        variable_list_add(l, "HA_RSCTMP=" AGENT_TEMP_DIR);
         /* Turn off the agents' syslog output. They then log to standard error, where haven can use the
          * messages to explain a failure. Many agents give no other reason. */
-        add_variable(l, "HA_LOGFACILITY=none");
-        add_variable(l, "HA_logfacility=none");
-        add_variable(l, "HA_debug=0");
+        variable_list_add(l, "HA_LOGFACILITY=none");
+        variable_list_add(l, "HA_logfacility=none");
+        variable_list_add(l, "HA_debug=0");
         if (strcmp(call->action, "monitor") == 0 || strcmp(call->action, "validate-all") == 0)
-                add_variable(l, "OCF_CHECK_LEVEL=%d", config_as_ocf(r)->check_level);
-        add_variable(l, "OCF_RESKEY_crm_feature_set=" CRM_FEATURE_SET);
-        add_variable(l, "OCF_RESKEY_CRM_meta_name=%s", call->action);
-        add_variable(l, "OCF_RESKEY_CRM_meta_timeout=%lld", (long long)span_to_ms(call->timeout));
-        add_variable(l, "OCF_RESKEY_CRM_meta_interval=%lld", (long long)span_to_ms(call->interval));
-        add_variable(l, "OCF_RESKEY_CRM_meta_on_node=%s", call->node);
-        add_variable(l, "OCF_RESKEY_CRM_meta_on_node_uuid=%s", call->node);
+                variable_list_add(l, "OCF_CHECK_LEVEL=%d", config_as_ocf(r)->check_level);
+        variable_list_add(l, "OCF_RESKEY_crm_feature_set=" CRM_FEATURE_SET);
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_name=%s", call->action);
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_timeout=%lld", (long long)span_to_ms(call->timeout));
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_interval=%lld", (long long)span_to_ms(call->interval));
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_on_node=%s", call->node);
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_on_node_uuid=%s", call->node);
 }
 
 char **agent_build_environment(const struct agent_call *call)
 {
-        char *const *parameter = config_as_ocf(call->resource)->parameters;
-        struct env_list l = {0};
-        size_t n = 0, more = 0;
+        struct variable_list list = {0};
 
-        while (parameter && parameter[n])
-                n++;
-        while (call->extra_env && call->extra_env[more])
-                more++;
-        l.text = calloc(n + more + STANDARD_VARIABLES_MAX + 1, sizeof(*l.text));
-        if (!l.text)
-                return NULL;
-        add_standard_variables(&l, call);
-        for (size_t i = 0; i < n; i++)
-                add_variable(&l, "OCF_RESKEY_%s", parameter[i]);
-        for (size_t i = 0; i < more; i++)
-                add_variable(&l, "%s", call->extra_env[i]);
-        if (!l.failed)
-                return l.text;
-        for (size_t i = 0; i < l.count; i++)
-                free(l.text[i]);
-        free(l.text);
-        return NULL;
+        add_standard_variables(&list, call);
+        for (char *const *parameter = config_as_ocf(call->resource)->parameters; parameter && *parameter;
+             parameter++)
+                variable_list_add(&list, "OCF_RESKEY_%s", *parameter);
+        for (char *const *variable = call->extra_env; variable && *variable; variable++)
+                variable_list_add(&list, "%s", *variable);
+        return variable_list_finish(&list);
 }
 
 /* --- Exit status and output --- */
+
+char **agent_build_helper_environment(const struct agent_call *call, const char *agent,
+                                      struct variable_list *parameters)
+{
+        struct config_resource as_agent = {.kind = RESOURCE_OCF,
+                                           .ocf.parameters = variable_list_finish(parameters)};
+        struct agent_call own_call = *call;
+
+        memcpy(as_agent.name, call->resource->name, sizeof(as_agent.name));
+        text_copy(as_agent.ocf.agent, sizeof(as_agent.ocf.agent), agent);
+        own_call.resource = &as_agent;
+        char **environment = as_agent.ocf.parameters ? agent_build_environment(&own_call) : NULL;
+        argv_free(as_agent.ocf.parameters);
+        return environment;
+}
 
 bool agent_exit_is_permanent_error(int status)
 {

@@ -7,6 +7,7 @@
 
 #include "base/instant.h"
 #include "config/config.h"
+#include "config/parser/argv.h"
 
 #include <stdbool.h>
 
@@ -43,6 +44,22 @@ struct agent_call {
         char *const *extra_env; /* Additional NAME=VALUE variables, NULL-terminated; may be NULL. */
 };
 
+/* Collects NAME=VALUE strings. A zeroed struct is an empty list. */
+struct variable_list {
+        char **text;
+        size_t count, capacity;
+        bool failed; /* Memory has run out. Later additions are ignored. */
+};
+
+void variable_list_add(struct variable_list *list, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+/* Appends two strings, typically an item and a separator, to the last variable. */
+void variable_list_extend(struct variable_list *list, const char *first, const char *second);
+/* Adds a variable whose value is `lines`, separated by newlines. `lines` may be NULL. */
+void variable_list_add_lines(struct variable_list *list, const char *name, char *const *lines);
+/* Returns the strings of a nonempty list, for argv_free(), or NULL if memory has run out. */
+char **variable_list_finish(struct variable_list *list);
+
 /* Returns the root directory of the agents: $OCF_ROOT if that is an absolute path, otherwise /usr/lib/ocf. */
 const char *agent_root_directory(void);
 /* Writes the path of an agent such as "heartbeat:IPaddr2" to `path`, and returns `path`. The result is "" if
@@ -51,8 +68,12 @@ const char *agent_path(const char *agent, char path[static AGENT_PATH_SIZE]);
 /* Returns the type of server that an agent such as "heartbeat:redis" manages. */
 enum agent_server agent_server_type(const char *agent);
 /* Returns the complete environment for a call as a NULL-terminated array, or NULL if memory runs out. The
- * caller frees each string and the array. */
+ * caller frees it with argv_free(). */
 char **agent_build_environment(const struct agent_call *call);
+/* Like agent_build_environment(), for one of haven's own programs, which poses as `agent`. Frees
+ * `parameters`. */
+char **agent_build_helper_environment(const struct agent_call *call, const char *agent,
+                                      struct variable_list *parameters);
 /* Creates the directory in which agents keep their temporary state (HA_RSCTMP). Agents expect their package
  * or the cluster manager to create this directory at boot. */
 void agent_create_temp_directory(void);

@@ -71,9 +71,7 @@ static json_t *read_agent_metadata(const char *agent, char *why)
         json_t *meta =
                 !error && r.status == 0 ? agent_parse_metadata(r.output, r.used, why, ERROR_SIZE) : NULL;
         free(r.output);
-        for (size_t i = 0; environment[i]; i++)
-                free(environment[i]);
-        free(environment);
+        argv_free(environment);
         return meta;
 }
 

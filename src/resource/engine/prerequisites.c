@@ -152,8 +152,8 @@ static void job_free(void *user)
         for (size_t i = 0; i < job->probe.count; i++)
                 free((char *)job->probe.list[i].name);
         free(job->probe.list);
-        resource_strv_free(job->probe.mount_points);
-        resource_strv_free(job->probe.environment);
+        argv_free(job->probe.mount_points);
+        argv_free(job->probe.environment);
         free(job);
 }
 

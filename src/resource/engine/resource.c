@@ -1,9 +1,11 @@
 /* The code that all resource types share: creating and comparing resources, their state transitions, and
- * their timeouts. See resource_ops.h for the interface. */
+ * their timeouts and environments. See resource_ops.h for the interface. */
 #include "resource/engine/resource_ops.h"
 
+#include "base/child/environment.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -46,13 +48,6 @@ const char *resource_state_name(enum resource_state state)
         return state_names[state];
 }
 
-void resource_strv_free(char **strings)
-{
-        for (char **s = strings; s && *s; s++)
-                free(*s);
-        free(strings);
-}
-
 char **resource_strv_copy(char *const *strings)
 {
         size_t n = 0;
@@ -63,11 +58,59 @@ char **resource_strv_copy(char *const *strings)
         for (size_t i = 0; copy && i < n; i++) {
                 copy[i] = strdup(strings[i]);
                 if (!copy[i]) {
-                        resource_strv_free(copy);
+                        argv_free(copy);
                         return NULL;
                 }
         }
         return copy;
+}
+
+/* Adds a variable, unless the resource's own environment already sets it. */
+static void add_default_variable(struct variable_list *list, const char *name, const char *value)
+{
+        size_t length = strlen(name);
+
+        for (size_t i = 0; i < list->count; i++)
+                if (!strncmp(list->text[i], name, length) && list->text[i][length] == '=')
+                        return;
+        variable_list_add(list, "%s=%s", name, value);
+}
+
+char **resource_build_environment(const struct resource *r, bool for_action)
+{
+        const struct config_process_resource *process = config_as_process(&r->config);
+        const struct config *c = r->context->setup.config;
+        struct variable_list list = {0};
+        char epoch[24];
+
+        for (char *const *variable = process->environment; variable && *variable; variable++)
+                variable_list_add(&list, "%s", *variable);
+        if (for_action)
+                add_default_variable(&list, "LC_ALL", "C");
+        add_default_variable(&list, "PATH", CHILD_SEARCH_PATH);
+        add_default_variable(&list, "HAVEN_GROUP", r->group);
+        add_default_variable(&list, "HAVEN_RESOURCE", r->config.name);
+        add_default_variable(&list, "HAVEN_NODE", c->node[r->context->setup.self].name);
+        add_default_variable(&list, "HAVEN_CLUSTER", c->cluster);
+        text_format(epoch, sizeof(epoch), "%u.%u", r->epoch.term, r->epoch.n);
+        if (!process->resumable)
+                add_default_variable(&list, "HAVEN_EPOCH", epoch);
+        return variable_list_finish(&list);
+}
+
+const struct config_group *resource_find_group(const struct resource *r)
+{
+        const struct config *c = r->context->setup.config;
+        int g = config_find_group(c, r->group);
+
+        return g < 0 ? NULL : &c->group[g];
+}
+
+bool resource_is_allowed_on(const struct resource *r, int node)
+{
+        const struct config_group *g = resource_find_group(r);
+
+        return g && memchr(g->node, node, g->node_count);
 }
 
 bool resource_configs_compatible(const struct config_resource *a, const struct config_resource *b)
@@ -153,7 +196,7 @@ void resource_free(struct resource *r)
         r->ops->destroy(r);
         loop_timer_free(r->timer);
         for (size_t i = 0; config_resource_string_list(&r->config, i); i++)
-                resource_strv_free(*config_resource_string_list(&r->config, i));
+                argv_free(*config_resource_string_list(&r->config, i));
         free(r);
 }
 
@@ -172,11 +215,11 @@ void resource_set_timeout(struct resource *r, span in)
                 loop_timer_cancel(r->timer);
 }
 
-static const char *running_marker_path(const struct resource *r, char path[static PATH_MAX])
+const char *resource_state_path(const struct resource *r, const char *kind, char path[static PATH_MAX])
 {
         size_t head = text_format(path, PATH_MAX, "%s/", r->context->setup.run_dir);
 
-        text_format(path + head, PATH_MAX - head, "seen.%s.%s", r->group, r->config.name);
+        text_format(path + head, PATH_MAX - head, "%s.%s.%s", kind, r->group, r->config.name);
         for (char *c = path + head; *c; c++)
                 if (*c == '/')
                         *c = '_';
@@ -187,7 +230,7 @@ bool resource_was_seen_running(const struct resource *r)
 {
         char path[PATH_MAX];
 
-        return r->seen_running || access(running_marker_path(r, path), F_OK) == 0;
+        return r->seen_running || access(resource_state_path(r, "seen", path), F_OK) == 0;
 }
 
 void resource_set_seen_running(struct resource *r, bool seen)
@@ -195,10 +238,10 @@ void resource_set_seen_running(struct resource *r, bool seen)
         char path[PATH_MAX];
 
         if (!seen) {
-                unlink(running_marker_path(r, path));
+                unlink(resource_state_path(r, "seen", path));
         } else if (!r->seen_running) {
-                int fd =
-                        open(running_marker_path(r, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+                int fd = open(resource_state_path(r, "seen", path),
+                              O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
                 if (fd == -1)
                         log_warning("%s %s: cannot create %s: %s", r->ops->name, r->config.name, path,
                                     strerror(errno));

@@ -10,9 +10,11 @@
 
 #include "base/handle.h"
 #include "config/config.h"
+#include "config/parser/argv.h"
 #include "config/resource_type.h"
 #include "resource/engine/engine.h"
 
+#include <limits.h>
 #include <stdbool.h>
 
 #define RESOURCE_TEXT_SIZE    1536
@@ -284,13 +286,19 @@ bool resource_should_be_primary(const struct resource *r);
 /* For replicated data: returns true if the node's copy and notes are out of reach. Serial and disk links carry
  * neither, so a node that has only those is absent as soon as it begins to stop the group. */
 bool resource_is_peer_absent(const struct resource *r, int node);
+/* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
+const struct config_group *resource_find_group(const struct resource *r);
+/* Returns true if `node` is one of the nodes of the resource's group. */
+bool resource_is_allowed_on(const struct resource *r, int node);
+/* Builds the path RUN_DIR/KIND.GROUP.NAME, for state that must survive a restart of haven-core. Returns
+ * `path`. */
+const char *resource_state_path(const struct resource *r, const char *kind, char path[static PATH_MAX]);
 const char *resource_state_name(enum resource_state state);
 /* Returns the environment for the resource's programs: the configured variables, PATH, HAVEN_GROUP,
  * HAVEN_RESOURCE, HAVEN_NODE, HAVEN_CLUSTER and HAVEN_EPOCH. With `for_action`, adds LC_ALL=C, because haven
  * parses the output of actions. Returns NULL if memory runs out. Free the result with
- * resource_strv_free(). */
+ * argv_free(). */
 char **resource_build_environment(const struct resource *r, bool for_action);
-void resource_strv_free(char **strings);
 /* Returns a deep copy of a NULL-terminated array, or NULL if memory runs out. If `strings` is NULL, the copy
  * is an empty array. */
 char **resource_strv_copy(char *const *strings);

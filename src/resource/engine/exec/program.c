@@ -37,17 +37,6 @@ bool program_find_helper(const struct engine_setup *setup, const char *name,
         return length < PROGRAM_PATH_SIZE && access(path, X_OK) == 0;
 }
 
-void program_state_file_path(const struct program_resource *p, const char *kind,
-                             char path[static PROGRAM_PATH_SIZE])
-{
-        size_t head = text_format(path, PROGRAM_PATH_SIZE, "%s/", p->r.context->setup.run_dir);
-
-        text_format(path + head, PROGRAM_PATH_SIZE - head, "%s.%s.%s", kind, p->r.group, p->r.config.name);
-        for (char *c = path + head; *c; c++)
-                if (*c == '/')
-                        *c = '_';
-}
-
 int program_init(struct program_resource *p, const struct program_ops *how)
 {
         const struct engine_setup *setup = &p->r.context->setup;

@@ -101,11 +101,6 @@ struct program_resource {
 bool program_find_helper(const struct engine_setup *setup, const char *name,
                          char path[static PROGRAM_PATH_SIZE]);
 
-/* Builds the path RUN_DIR/KIND.GROUP.NAME. A helper program that haven calls like an OCF agent keeps its
- * state for this resource in that file. */
-void program_state_file_path(const struct program_resource *p, const char *kind,
-                             char path[static PROGRAM_PATH_SIZE]);
-
 int program_init(struct program_resource *p, const struct program_ops *how);
 /* These four functions implement the corresponding operations of struct resource_ops. */
 void program_destroy(struct resource *r);

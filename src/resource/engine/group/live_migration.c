@@ -157,7 +157,7 @@ static int run_migration_action(struct group_migration *m, struct program_resour
         }
         want.env = agent_build_environment(&call);
         int error = want.env ? action_run(setup->loop, &want, on_action_done, m, &m->action) : -ENOMEM;
-        resource_strv_free((char **)want.env);
+        argv_free((char **)want.env);
         return error;
 }
 

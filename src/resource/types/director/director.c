@@ -358,34 +358,20 @@ static int apply_plan(struct resource *r, struct director_plan *plan, int error,
 /* Returns this director's section in the current configuration, or NULL. */
 static const struct config_director *find_director_config(const struct resource *r)
 {
-        const struct config *c = r->context->setup.config;
+        const struct config_group *g = resource_find_group(r);
 
-        for (size_t i = 0; i < c->group_count; i++)
-                for (size_t k = 0; k < c->group[i].resource_count; k++) {
-                        const struct config_resource *candidate = &c->group[i].resource[k];
-                        if (candidate->kind == RESOURCE_DIRECTOR && strcmp(c->group[i].name, r->group) == 0 &&
-                            strcmp(candidate->name, r->config.name) == 0)
-                                return candidate->director;
-                }
+        for (size_t i = 0; g && i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_DIRECTOR &&
+                    strcmp(g->resource[i].name, r->config.name) == 0)
+                        return g->resource[i].director;
         return NULL;
-}
-
-static bool group_has_node(const struct config_group *g, int node)
-{
-        for (size_t i = 0; i < g->node_count; i++)
-                if (g->node[i] == node)
-                        return true;
-        return false;
 }
 
 /* Marks this node as ineligible for the group if the director cannot start here, so that the cluster knows
  * this before a failover. */
 static void update_eligibility(struct resource *r)
 {
-        const struct config *c = r->context->setup.config;
-        int g = config_find_group(c, r->group);
-
-        if (g < 0 || !group_has_node(&c->group[g], r->context->setup.self))
+        if (!resource_is_allowed_on(r, r->context->setup.self))
                 return;
         if (as_director_resource(r)->plan_error[0] && as_director_resource(r)->files_unread)
                 return;
@@ -483,7 +469,7 @@ static bool is_local_real_server(void *user, const struct ip *ip)
                 for (size_t k = 0; k < g->resource_count; k++)
                         if (g->resource[k].kind == RESOURCE_REALSERVER &&
                             ip_equal(&g->resource[k].realserver.ip, ip) &&
-                            group_has_node(g, r->context->setup.self))
+                            memchr(g->node, r->context->setup.self, g->node_count))
                                 return true;
         }
         return false;

@@ -21,138 +21,91 @@
 
 /* --- Parameters for haven-mount --- */
 
-/* Formats the parameter `gone`, which lists the nodes that cannot be writing to the file system. If ext4's
+/* Adds the parameter `gone`, which lists the nodes that cannot be writing to the file system. If ext4's
  * multiple mount protection block names one of them, haven-mount may clear the block. The list contains the
  * offline nodes, and also this node, which the block can name only after a crash. The list is empty if
  * `r.probe` is set, because the cluster then has no proof that the previous owner has stopped. */
-static void format_offline_nodes(const struct program_resource *p, char *text, size_t size)
+static void add_offline_nodes(struct variable_list *list, const struct program_resource *p)
 {
         const struct engine_setup *setup = &p->r.context->setup;
-        size_t used = text_format(text, size, "gone=");
 
+        variable_list_add(list, "gone=");
         for (size_t i = 0; !p->r.probe && setup->is_offline && i < setup->config->node_count; i++)
                 if (setup->config->node[i].name[0] &&
                     ((int)i == setup->self || setup->is_offline(setup->user, (int)i)))
-                        used += text_format(text + used, size - used, "%s ", setup->config->node[i].name);
+                        variable_list_extend(list, setup->config->node[i].name, " ");
 }
 
-static void format_all_nodes(const struct program_resource *p, char *text, size_t size)
-{
-        const struct config *c = p->r.context->setup.config;
-        size_t used = text_format(text, size, "nodes=");
-
-        for (size_t i = 0; i < c->node_count; i++)
-                used += text_format(text + used, size - used, "%s ", c->node[i].name);
-}
-
-/* Formats the cluster, node and epoch under which this node reserves the disk. haven-mount derives the
+/* Adds the cluster, node and epoch under which this node reserves the disk. haven-mount derives the
  * reservation key from them. */
-static void format_reservation_owner(const struct program_resource *p, char *text, size_t size)
+static void add_reservation_owner(struct variable_list *list, const struct program_resource *p)
 {
         const struct engine_setup *setup = &p->r.context->setup;
 
         if (p->r.config.filesystem.guard != DISK_GUARD_CLUSTER)
-                text_format(text, size, "claim=%u.%d.%u.%u", text_hash(setup->config->cluster), setup->self,
-                            p->r.epoch.term, p->r.epoch.n);
+                variable_list_add(list, "claim=%u.%d.%u.%u", text_hash(setup->config->cluster), setup->self,
+                                  p->r.epoch.term, p->r.epoch.n);
         else
-                text_format(text, size, "claim=");
+                variable_list_add(list, "claim=");
 }
 
-/* Formats the parameter `owing`, which names a previous owner of the group that might still have the file
+/* Adds the parameter `owing`, which names a previous owner of the group that might still have the file
  * system mounted. That node could write to the file system as soon as the disk accepts its writes. The value
  * is empty if there is no such node. */
-static void format_previous_owner(const struct program_resource *p, char *text, size_t size)
+static void add_previous_owner(struct variable_list *list, const struct program_resource *p)
 {
         const struct engine_setup *setup = &p->r.context->setup;
         int node = setup->find_previous_owner
                            ? setup->find_previous_owner(setup->user, p->r.group, p->r.epoch)
                            : -1;
 
-        text_format(text, size, "owing=%s", node < 0 ? "" : setup->config->node[node].name);
+        variable_list_add(list, "owing=%s", node < 0 ? "" : setup->config->node[node].name);
 }
 
-/* Formats the parameter `keycommand`, the command that supplies the key of an encrypted disk, with one
- * argument per line. Returns NULL if memory runs out. */
-static char *format_key_command(const struct config_resource *c)
-{
-        size_t size = sizeof("keycommand="), used;
-
-        for (char **word = c->filesystem.key_command; word && *word; word++)
-                size += strlen(*word) + 1;
-        char *text = malloc(size);
-        if (!text)
-                return NULL;
-        used = text_format(text, size, "keycommand=");
-        for (char **word = c->filesystem.key_command; word && *word; word++)
-                used += text_format(text + used, size - used, "%s%s",
-                                    word == c->filesystem.key_command ? "" : "\n", *word);
-        return text;
-}
-
-/* Formats haven-mount's parameter `managed`: the mount points of all other groups, one per line. Returns NULL
- * if memory runs out. */
-static char *format_other_groups_mount_points(const struct program_resource *p)
+/* Adds haven-mount's parameter `managed`: the mount points of all other groups, one per line. */
+static void add_other_groups_mount_points(struct variable_list *list, const struct program_resource *p)
 {
         const struct config *c = p->r.context->setup.config;
-        char *text = NULL, point[MOUNT_POINT_SIZE];
-        size_t size;
-        FILE *to = open_memstream(&text, &size);
+        char point[MOUNT_POINT_SIZE];
 
-        if (!to)
-                return NULL;
-        fputs("managed=", to);
+        variable_list_add(list, "managed=");
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (strcmp(c->group[g].name, p->r.group) != 0 &&
                             config_mount_point(&c->group[g].resource[i], point))
-                                fprintf(to, "%s\n", point);
-        if (fclose(to) == 0)
-                return text;
-        free(text);
-        return NULL;
+                                variable_list_extend(list, point, "\n");
 }
 
 char **filesystem_build_environment(const struct program_resource *p, const struct agent_call *call)
 {
+        const struct config *config = p->r.context->setup.config;
         const struct config_resource *c = &p->r.config;
-        char nodes[NODES_MAX * (NAME_SIZE + 1) + 8], claim[64], lease[sizeof(c->filesystem.lease) + 16];
-        char record[PROGRAM_PATH_SIZE], gone[NODES_MAX * (NAME_SIZE + 1) + 8];
-        char device[sizeof(c->filesystem.device) + 16], directory[sizeof(c->name) + 16],
-                type[sizeof(c->filesystem.fstype) + 16], options[sizeof(c->filesystem.mount_options) + 16],
-                own[PROGRAM_PATH_SIZE + 8], previous_owner[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
-                *command = format_key_command(c), *managed = format_other_groups_mount_points(p);
-        char *parameters[] = {device, directory, type,           options, own,     gone,    nodes,
-                              claim,  lease,     previous_owner, key,     command, managed, NULL};
-        struct config_resource as_agent = *c;
-        struct agent_call own_call = *call;
+        struct variable_list list = {0};
+        char record[PATH_MAX];
 
-        program_state_file_path(p, "filesystem", record);
-        format_offline_nodes(p, gone, sizeof(gone));
-        format_all_nodes(p, nodes, sizeof(nodes));
-        format_reservation_owner(p, claim, sizeof(claim));
-        format_previous_owner(p, previous_owner, sizeof(previous_owner));
-        text_format(lease, sizeof(lease), "lease=%s", c->filesystem.lease);
-        text_format(key, sizeof(key), "key=%s", c->filesystem.key);
-        text_format(device, sizeof(device), "device=%s", c->filesystem.device);
-        text_format(directory, sizeof(directory), "directory=%s", c->name);
-        text_format(type, sizeof(type), "fstype=%s", c->filesystem.fstype);
-        text_format(options, sizeof(options), "options=%s", c->filesystem.mount_options);
-        text_format(own, sizeof(own), "record=%s", record);
-        as_agent.kind = RESOURCE_OCF;
-        as_agent.ocf = (struct config_ocf_resource){.agent = "haven:filesystem", .parameters = parameters};
-        own_call.resource = &as_agent;
-        char **environment = command && managed ? agent_build_environment(&own_call) : NULL;
-        free(command);
-        free(managed);
-        return environment;
+        variable_list_add(&list, "device=%s", c->filesystem.device);
+        variable_list_add(&list, "directory=%s", c->name);
+        variable_list_add(&list, "fstype=%s", c->filesystem.fstype);
+        variable_list_add(&list, "options=%s", c->filesystem.mount_options);
+        variable_list_add(&list, "record=%s", resource_state_path(&p->r, "filesystem", record));
+        add_offline_nodes(&list, p);
+        variable_list_add(&list, "nodes=");
+        for (size_t i = 0; i < config->node_count; i++)
+                variable_list_extend(&list, config->node[i].name, " ");
+        add_reservation_owner(&list, p);
+        variable_list_add(&list, "lease=%s", c->filesystem.lease);
+        add_previous_owner(&list, p);
+        variable_list_add(&list, "key=%s", c->filesystem.key);
+        variable_list_add_lines(&list, "keycommand", c->filesystem.key_command);
+        add_other_groups_mount_points(&list, p);
+        return agent_build_helper_environment(call, "haven:filesystem", &list);
 }
 
 bool filesystem_is_fsck_running(struct program_resource *p)
 {
-        char path[PROGRAM_PATH_SIZE], text[64];
+        char path[PATH_MAX], text[64];
 
-        program_state_file_path(p, "filesystem", path);
-        (void)file_read_text(path, text, sizeof(text));
+        (void)file_read_text(resource_state_path(&p->r, "filesystem", path), text, sizeof(text));
         if (!text_starts_with(text, "checking"))
                 return false;
         text_format(p->r.text, sizeof(p->r.text), "checking the file system before mounting it%s%s",
@@ -162,12 +115,11 @@ bool filesystem_is_fsck_running(struct program_resource *p)
 
 bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written)
 {
-        char path[PROGRAM_PATH_SIZE], text[256];
+        char path[PATH_MAX], text[256];
         unsigned high, low;
         uint64_t sectors;
 
-        program_state_file_path(p, "filesystem", path);
-        (void)file_read_text(path, text, sizeof(text));
+        (void)file_read_text(resource_state_path(&p->r, "filesystem", path), text, sizeof(text));
         if (sscanf(text, "%u:%u", &high, &low) != 2)
                 return false;
         text_format(path, sizeof(path), "/sys/dev/block/%u:%u/stat", high, low);

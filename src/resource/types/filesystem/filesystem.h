@@ -7,7 +7,7 @@
 #include "resource/engine/resource_ops.h"
 
 /* Returns the environment for a call of haven-mount, or NULL if memory runs out. The caller frees it with
- * resource_strv_free(). */
+ * argv_free(). */
 char **filesystem_build_environment(const struct program_resource *p, const struct agent_call *call);
 /* Logs the events ("haven-event:" lines) in the helper's output. Call this function before reporting the
  * result of the action, because that report can free `p`. */

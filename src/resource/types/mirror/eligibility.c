@@ -103,11 +103,11 @@ static enum mirror_duty current_duty(const struct mirror_resource *m)
 static void collect_peers(const struct mirror_resource *m, struct mirror_facts *f)
 {
         const struct engine_setup *setup = &m->r.context->setup;
-        int g = config_find_group(setup->config, m->r.group);
+        const struct config_group *g = resource_find_group(&m->r);
 
         f->peer_count = 0;
-        for (size_t i = 0; g >= 0 && i < setup->config->group[g].node_count; i++) {
-                int node = setup->config->group[g].node[i];
+        for (size_t i = 0; g && i < g->node_count; i++) {
+                int node = g->node[i];
                 if (node == setup->self)
                         continue;
                 f->peer[f->peer_count++] = (struct mirror_peer){

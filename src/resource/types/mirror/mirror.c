@@ -175,12 +175,12 @@ static struct mirror_resource *as_mirror_resource(struct resource *r)
 static void fill_peer_list(const struct mirror_resource *m, struct mirror_desired_state *desired)
 {
         const struct engine_setup *setup = &m->r.context->setup;
-        int g = config_find_group(setup->config, m->r.group);
+        const struct config_group *g = resource_find_group(&m->r);
         size_t named = 0, addressed = 0;
         char address[IP_TEXT_SIZE];
 
-        for (size_t i = 0; g >= 0 && i < setup->config->group[g].node_count; i++) {
-                int node = setup->config->group[g].node[i];
+        for (size_t i = 0; g && i < g->node_count; i++) {
+                int node = g->node[i];
                 if (node == setup->self)
                         continue;
                 named += text_format(desired->others + named, sizeof(desired->others) - named, "%s ",
@@ -673,7 +673,7 @@ static int mirror_resource_reconfigure(struct resource *r, const struct config_r
         char **receivers = resource_strv_copy(config->mirror.receivers);
         if (!receivers)
                 return -ENOMEM;
-        resource_strv_free(r->config.mirror.receivers);
+        argv_free(r->config.mirror.receivers);
         /* mirror_resource_set_owner() restarts haven-mirror if the list of receivers has changed. */
         r->config.mirror.receivers = receivers;
         return 0;
@@ -697,9 +697,7 @@ bool mirror_is_recovering(const struct resource *r)
                 return false;
         if (m->enabled)
                 return m->helper.running;
-        int g = config_find_group(setup->config, r->group);
-        return g >= 0 &&
-               memchr(setup->config->group[g].node, setup->self, setup->config->group[g].node_count);
+        return resource_is_allowed_on(r, setup->self);
 }
 
 const char *resource_get_mirror_status(const struct resource *r)

@@ -6,5 +6,5 @@
 #include "resource/engine/exec/program.h"
 
 /* Returns the environment for a call of haven-nfs, or NULL if memory runs out. The caller frees it with
- * resource_strv_free(). */
+ * argv_free(). */
 char **nfs_build_environment(const struct program_resource *p, const struct agent_call *call);

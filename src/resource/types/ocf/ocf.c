@@ -101,7 +101,7 @@ static char **build_environment(const struct program_resource *p, struct agent_c
         char **clone = ocf_notify_build_environment(&p->r, notification ? notification : &own);
         call->extra_env = clone;
         char **env = clone ? agent_build_environment(call) : NULL;
-        resource_strv_free(clone);
+        argv_free(clone);
         return env;
 }
 
@@ -145,7 +145,7 @@ static void ocf_resource_destroy(struct resource *r)
         cancel_executable_check(as_ocf_resource(r));
         program_destroy(r);
         ocf_metadata_free(as_ocf_resource(r)->metadata);
-        resource_strv_free(as_ocf_resource(r)->new_parameters);
+        argv_free(as_ocf_resource(r)->new_parameters);
         mount_monitor_free(as_ocf_resource(r)->mount_monitor);
         storage_health_free(as_ocf_resource(r)->storage);
 }
@@ -223,7 +223,7 @@ static int spawn_agent(struct ocf_resource *o, struct agent_call *call,
         request.argv = (char *[]){o->path, (char *)call->action, NULL};
         request.env = build_environment(&o->p, call, notification);
         int error = request.env ? program_spawn_action(&o->p, &request) : -ENOMEM;
-        resource_strv_free((char **)request.env);
+        argv_free((char **)request.env);
         return error;
 }
 
@@ -528,7 +528,7 @@ void ocf_stop_detached(struct resource *r)
                 want.cgroup = "";
         if (want.env)
                 final_stop_begin(r->context, &want, r->config.name);
-        resource_strv_free((char **)want.env);
+        argv_free((char **)want.env);
 }
 
 static void on_stopped(struct program_resource *p)
@@ -687,7 +687,7 @@ static int update_luks_key_settings(struct resource *r, const struct config_reso
 
         if (!key_command)
                 return -ENOMEM;
-        resource_strv_free(r->config.filesystem.key_command);
+        argv_free(r->config.filesystem.key_command);
         r->config.filesystem.key_command = key_command;
         memcpy(r->config.filesystem.key, config->filesystem.key, sizeof(config->filesystem.key));
         return 0;

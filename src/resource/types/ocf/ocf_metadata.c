@@ -238,7 +238,7 @@ int ocf_reload_stage_parameters(const struct resource *r, const struct config_re
 {
         bool same = resource_matches_config(r, config);
 
-        resource_strv_free(*pending);
+        argv_free(*pending);
         *pending = same ? NULL : resource_strv_copy(config->ocf.parameters);
         return same || *pending ? 0 : -ENOMEM;
 }
@@ -247,7 +247,7 @@ void ocf_reload_commit_parameters(struct resource *r, char ***pending)
 {
         if (!*pending)
                 return;
-        resource_strv_free(r->config.ocf.parameters);
+        argv_free(r->config.ocf.parameters);
         r->config.ocf.parameters = *pending;
         *pending = NULL;
 }

@@ -3,29 +3,20 @@
 #include "resource/types/ocf/ocf_notify.h"
 
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/types/ocf/crm_tools.h"
 
-#include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define ACK_TIMEOUT span_s(30) /* How long to wait for the acknowledgments of the other nodes. */
 /* Used instead of ACK_TIMEOUT for the notifications about a stop or demotion. */
 #define STOP_ACK_TIMEOUT   span_s(5)
-#define VARIABLES_MAX      64
 #define INSTANCE_LIST_SIZE 1200
 
 static const char *local_node_name(const struct resource *r)
 {
         return r->context->setup.config->node[r->context->setup.self].name;
-}
-
-static const struct config_group *find_group_config(const struct resource *r)
-{
-        int g = config_find_group(r->context->setup.config, r->group);
-
-        return g < 0 ? NULL : &r->context->setup.config->group[g];
 }
 
 static bool is_online(const struct resource *r, uint8_t node)
@@ -40,7 +31,7 @@ static bool is_online(const struct resource *r, uint8_t node)
 static void format_instance_roles(const struct resource *r, char own_role,
                                   char text[static NOTIFY_ROLES_SIZE])
 {
-        const struct config_group *g = find_group_config(r);
+        const struct config_group *g = resource_find_group(r);
         size_t used = 0;
 
         text[0] = '\0';
@@ -115,7 +106,7 @@ void ocf_notify_end(const struct resource *r, struct ocf_operation *o)
 
 bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_operation *o)
 {
-        const struct config_group *g = find_group_config(r);
+        const struct config_group *g = resource_find_group(r);
         bool down = strcmp(o->action, "stop") == 0 || strcmp(o->action, "demote") == 0;
         char name[CRM_TEXT_SIZE];
 
@@ -137,7 +128,7 @@ bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_opera
 
 bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_notification)
 {
-        const struct config_group *g = find_group_config(r);
+        const struct config_group *g = resource_find_group(r);
         char name[CRM_TEXT_SIZE];
 
         for (size_t i = 0; g && i < g->node_count; i++) {
@@ -167,25 +158,6 @@ void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notificat
 
 /* --- Environment --- */
 
-struct variable_list {
-        char **text;
-        size_t count;
-        bool failed;
-};
-
-static void __attribute__((format(printf, 2, 3)))
-add_variable(struct variable_list *l, const char *format, ...)
-{
-        va_list args;
-
-        va_start(args, format);
-        if (!l->failed && vasprintf(&l->text[l->count++], format, args) == -1) {
-                l->text[--l->count] = NULL;
-                l->failed = true;
-        }
-        va_end(args);
-}
-
 /* Adds the variables OCF_RESKEY_CRM_meta_notify_WHAT_uname and OCF_RESKEY_CRM_meta_notify_WHAT_resource. They
  * describe the instances whose role letter in `before` is one of the letters in `roles`. The first variable
  * lists their nodes, as in "alpha beta", and the second repeats the resource name once for each node. An
@@ -206,8 +178,8 @@ static void add_instance_variables(struct variable_list *l, const struct resourc
                 }
                 at += n + strspn(at + n, " ");
         }
-        add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", what, used ? nodes : " ");
-        add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", what, named ? names : " ");
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", what, used ? nodes : " ");
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", what, named ? names : " ");
 }
 
 static void add_operation_variables(struct variable_list *l, const struct resource *r,
@@ -220,37 +192,35 @@ static void add_operation_variables(struct variable_list *l, const struct resour
                 bool is = notification &&
                           (strcmp(notification->action, verbs[i]) == 0 ||
                            (notification->recovers && strcmp(notification->action, verbs[i ^ 1]) == 0));
-                add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
-                             is ? r->context->setup.config->node[notification->node].name : " ");
-                add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i],
-                             is ? r->config.name : " ");
+                variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
+                                  is ? r->context->setup.config->node[notification->node].name : " ");
+                variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i],
+                                  is ? r->config.name : " ");
         }
         if (!notification || !notification->type[0])
                 return;
-        add_variable(l, "OCF_RESKEY_CRM_meta_notify_type=%s", notification->type);
-        add_variable(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", notification->action);
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_type=%s", notification->type);
+        variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", notification->action);
 }
 
 char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *notification)
 {
         static const char *const ones[] = {"clone_node_max", "master_max", "master_node_max", "promoted_max",
                                            "promoted_node_max"};
-        const struct config_group *g = find_group_config(r);
+        const struct config_group *g = resource_find_group(r);
         char now[NOTIFY_ROLES_SIZE];
-        struct variable_list l = {.text = calloc(VARIABLES_MAX, sizeof(*l.text))};
+        struct variable_list l = {0};
 
-        if (!l.text)
-                return NULL;
         format_instance_roles(r, 0, now);
         const char *before =
                 notification && notification->previous_roles[0] ? notification->previous_roles : now;
         for (size_t i = 0; i < ARRAY_SIZE(ones); i++)
-                add_variable(&l, "OCF_RESKEY_CRM_meta_%s=1", ones[i]);
-        add_variable(&l, "OCF_RESKEY_CRM_meta_clone=0");
-        add_variable(&l, "OCF_RESKEY_CRM_meta_clone_max=%zu", g ? g->node_count : 1);
-        add_variable(&l, "OCF_RESKEY_CRM_meta_notify=true");
-        add_variable(&l, "OCF_RESKEY_CRM_meta_promotable=true");
-        add_variable(&l, "OCF_RESKEY_CRM_meta_globally_unique=false");
+                variable_list_add(&l, "OCF_RESKEY_CRM_meta_%s=1", ones[i]);
+        variable_list_add(&l, "OCF_RESKEY_CRM_meta_clone=0");
+        variable_list_add(&l, "OCF_RESKEY_CRM_meta_clone_max=%zu", g ? g->node_count : 1);
+        variable_list_add(&l, "OCF_RESKEY_CRM_meta_notify=true");
+        variable_list_add(&l, "OCF_RESKEY_CRM_meta_promotable=true");
+        variable_list_add(&l, "OCF_RESKEY_CRM_meta_globally_unique=false");
         add_instance_variables(&l, r, "active", before, "up");
         add_instance_variables(&l, r, "inactive", before, "-");
         add_instance_variables(&l, r, "master", before, "p"); /* The role names for older agents. */
@@ -258,8 +228,5 @@ char **ocf_notify_build_environment(const struct resource *r, const struct ocf_n
         add_instance_variables(&l, r, "promoted", before, "p"); /* The role names for newer agents. */
         add_instance_variables(&l, r, "unpromoted", before, "u");
         add_operation_variables(&l, r, notification);
-        if (!l.failed)
-                return l.text;
-        resource_strv_free(l.text);
-        return NULL;
+        return variable_list_finish(&l);
 }

@@ -48,5 +48,5 @@ void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notificat
 
 /* Returns the OCF_RESKEY_CRM_meta_* environment variables for a call of a promotable agent: the roles of all
  * instances and, if `notification` is not NULL, the operation. Returns NULL if memory runs out. The caller
- * frees the result with resource_strv_free(). */
+ * frees the result with argv_free(). */
 char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *notification);

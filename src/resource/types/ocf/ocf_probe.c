@@ -21,13 +21,9 @@
  * reports as missing on a standby node, such as a file system with its configuration. */
 static bool starts_after_other_resource(const struct resource *r)
 {
-        const struct config *config = r->context->setup.config;
-        int index = config_find_group(config, r->group);
+        const struct config_group *g = resource_find_group(r);
 
-        if (index < 0)
-                return true;
-        const struct config_group *g = &config->group[index];
-        return (g->after && g->after[0]) || (g->with && g->with[0]) || g->resource_count == 0 ||
+        return !g || (g->after && g->after[0]) || (g->with && g->with[0]) || g->resource_count == 0 ||
                !resource_matches_config(r, &g->resource[0]);
 }
 
@@ -114,7 +110,7 @@ static int start_probe(struct ocf_probe *probe)
                                       .cgroup = "",
                                       .timeout = call.timeout};
         int error = want.env ? action_run(setup->loop, &want, on_probe_done, probe, &probe->action) : -ENOMEM;
-        resource_strv_free((char **)want.env);
+        argv_free((char **)want.env);
         return error;
 }
 

@@ -91,14 +91,6 @@ static bool promotable_on_timeout(struct resource *r)
         return true;
 }
 
-static bool is_local_node_in_group(const struct resource *r)
-{
-        const struct config *c = r->context->setup.config;
-        int g = config_find_group(c, r->group);
-
-        return g >= 0 && memchr(c->group[g].node, r->context->setup.self, c->group[g].node_count);
-}
-
 /* Sets whether an unpromoted instance should run on this node (`wanted`), and if so begins to manage the
  * instance. `held` means that this node currently has the group. After a restart of haven-core, the instance
  * might then still be promoted, so it is left alone until the group probes or stops it. */
@@ -106,7 +98,7 @@ static void promotable_set_ready(struct resource *r, bool wanted, bool held)
 {
         struct promotable_resource *p = as_promotable_resource(r);
 
-        p->should_run = wanted && is_local_node_in_group(r);
+        p->should_run = wanted && resource_is_allowed_on(r, r->context->setup.self);
         p->held = held;
         p->instance->ops->set_ready(p->instance, p->should_run, held);
         if (p->should_run && !p->managed && !(held && r->state == RESOURCE_UNKNOWN))

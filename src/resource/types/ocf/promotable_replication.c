@@ -187,7 +187,7 @@ static void start_query(struct promotable_resource *p, const char *command, int 
         p->replication.query_started = instant_now();
         if (!error)
                 error = action_run(setup->loop, &want, on_query_done, p, &p->replication.query);
-        resource_strv_free((char **)want.env);
+        argv_free((char **)want.env);
         if (error)
                 on_query_done(p, &(struct action_result){
                                          .status = -1, .output = "", .text = "cannot run haven-agent"});

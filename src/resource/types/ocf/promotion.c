@@ -122,14 +122,13 @@ static void record_last_primary(const struct promotable_resource *p, int primary
 bool promotion_is_crashed_last_primary(const struct promotable_resource *p)
 {
         const struct engine_setup *s = &p->r.context->setup;
-        int g = config_find_group(s->config, p->r.group);
+        const struct config_group *g = resource_find_group(&p->r);
 
-        if (g < 0 || !ocf_has_crashed_as_primary(p->instance) || !s->notes->is_synced(s->user))
+        if (!g || !ocf_has_crashed_as_primary(p->instance) || !s->notes->is_synced(s->user))
                 return false;
         /* A node that is offline might be the only one that knows of its promotion. */
-        for (size_t i = 0; i < s->config->group[g].node_count; i++)
-                if (s->config->group[g].node[i] != s->self &&
-                    resource_is_peer_absent(&p->r, s->config->group[g].node[i]))
+        for (size_t i = 0; i < g->node_count; i++)
+                if (g->node[i] != s->self && resource_is_peer_absent(&p->r, g->node[i]))
                         return false;
         return is_last_primary(p, s->self) && promotion_find_primary(p) < 0;
 }
@@ -137,11 +136,10 @@ bool promotion_is_crashed_last_primary(const struct promotable_resource *p)
 int promotion_next_peer(const struct promotable_resource *p, int node)
 {
         const struct engine_setup *s = &p->r.context->setup;
-        int g = config_find_group(s->config, p->r.group);
+        const struct config_group *g = resource_find_group(&p->r);
 
-        while (g >= 0 && ++node < (int)s->config->node_count)
-                if (node != s->self &&
-                    memchr(s->config->group[g].node, node, s->config->group[g].node_count) &&
+        while (g && ++node < (int)s->config->node_count)
+                if (node != s->self && memchr(g->node, node, g->node_count) &&
                     !resource_is_peer_absent(&p->r, node))
                         return node;
         return -1;

@@ -259,8 +259,10 @@ static char **build_probe_environment(const struct program_resource *p, const st
 {
         const struct engine_setup *setup = &p->r.context->setup;
         char *flags[4] = {NULL};
-        const struct agent_call call = {
-                .action = "ready", .node = setup->config->node[setup->self].name, .extra_env = flags};
+        const struct agent_call call = {.resource = &p->r.config,
+                                        .action = "ready",
+                                        .node = setup->config->node[setup->self].name,
+                                        .extra_env = flags};
         size_t n = 0;
 
         if (p->r.config.kind == RESOURCE_NFS) {
@@ -288,7 +290,7 @@ static void start_readiness_probe(struct storage_health *s, const struct config_
         int error = environment ? action_run(s->p->r.context->setup.loop, &want, on_probe_done, s, &s->probe)
                                 : -ENOMEM;
 
-        resource_strv_free(environment);
+        argv_free(environment);
         if (error)
                 readiness_record_failure(&s->standby, instant_now(), &problem_storage_check_failed,
                                          "cannot run %s: %s", s->helper, strerror(-error));
@@ -299,15 +301,14 @@ static void start_readiness_probe(struct storage_health *s, const struct config_
 static void check_standby_readiness(struct storage_health *s, const struct problem_sink *to)
 {
         const struct resource *r = &s->p->r;
-        const struct config *config = r->context->setup.config;
-        int g = config_find_group(config, r->group);
+        const struct config_group *g = resource_find_group(r);
 
-        if (g < 0 || (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN)) {
+        if (!g || (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN)) {
                 readiness_reset(&s->standby);
                 return;
         }
         if (readiness_begin_if_due(&s->standby, to) && !s->probe)
-                start_readiness_probe(s, &config->group[g]);
+                start_readiness_probe(s, g);
         if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
             instant_reached(to->now, instant_add(s->standby.started, HANG_THRESHOLD)))
                 problem_raise(to, &problem_filesystem_device_unusable,

@@ -91,11 +91,7 @@ static int process_resource_init(struct resource *r)
         p->resignal_timer = loop_timer_new(setup->loop, send_stop_signal, p);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
         text_format(p->log_name, sizeof(p->log_name), "%s/%s", r->group, r->config.name);
-        size_t head = (size_t)snprintf(p->pid_file, sizeof(p->pid_file), "%s/", setup->run_dir);
-        snprintf(p->pid_file + head, sizeof(p->pid_file) - head, "process.%s.%s", r->group, r->config.name);
-        for (char *c = p->pid_file + head; *c; c++)
-                if (*c == '/')
-                        *c = '_';
+        resource_state_path(r, "process", p->pid_file);
         return p->resignal_timer ? 0 : -ENOMEM;
 }
 
@@ -254,7 +250,7 @@ static int spawn_guard(struct process_resource *p, int go, bool namespaces)
         int error = env && argv ? child_start(&setup, &p->guard) : -ENOMEM;
 
         free(argv);
-        resource_strv_free(env);
+        argv_free(env);
         return error;
 }
 

@@ -151,7 +151,7 @@ static int run_script(struct program_resource *p, enum program_action action, st
                 error = program_spawn_action(p, want);
         }
         free(argv);
-        resource_strv_free(env);
+        argv_free(env);
         return error;
 }
 

@@ -531,7 +531,7 @@ static void a_reload_leaves_a_file_system_mounted_whose_key_has_moved(void **sta
         assert_null(r->config.filesystem.key_command[0]);
         text_copy(changed.filesystem.mount_options, sizeof(changed.filesystem.mount_options), "noatime");
         assert_false(resource_matches_config(r, &changed));
-        resource_strv_free(r->config.filesystem.key_command);
+        argv_free(r->config.filesystem.key_command);
         free(r);
 }
 
