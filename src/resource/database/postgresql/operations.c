@@ -50,12 +50,10 @@ static bool has_stopped_receiving(struct data_context *d)
 
         if (d->desired.owner != DATA_NO_NODE || pg->state.conninfo[0] != '\0' || pg->state.streaming)
                 return false;
-        PGresult *r =
-                pg_query(pg->conn, DATA_TIMEOUT_MS,
-                         "select from pg_stat_activity where backend_type = 'walreceiver'", 0, NULL, NULL);
+        auto_pqclear PGresult *r =
+                pg_select(pg->conn, "select from pg_stat_activity where backend_type = 'walreceiver'");
         bool stopped = r != NULL && PQntuples(r) == 0;
 
-        PQclear(r);
         return stopped && pg_is_local_wal_replayed(d);
 }
 
@@ -89,10 +87,9 @@ static enum data_step_result pause_replay(struct data_context *d)
                 "lower(setting) = 'remote_apply') or exists (select from pg_db_role_setting, unnest(setconfig) one "
                 "where lower(one) = 'synchronous_commit=remote_apply')";
         PGconn *conn = pg_get_engine(d)->conn;
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(conn, sql);
         char waits = pg_get_string(r, 0, 0)[0];
 
-        PQclear(r);
         if (waits == 't') {
                 data_set_status(
                         d,
@@ -100,13 +97,13 @@ static enum data_step_result pause_replay(struct data_context *d)
                 return DATA_STEP_FAILED;
         }
         if (waits == 'f')
-                (void)pg_execute(conn, DATA_TIMEOUT_MS, "select pg_wal_replay_pause()");
+                (void)pg_execute(conn, "select pg_wal_replay_pause()");
         return DATA_STEP_PENDING;
 }
 
 static void resume_replay(struct data_context *d)
 {
-        (void)pg_execute(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, "select pg_wal_replay_resume()");
+        (void)pg_execute(pg_get_engine(d)->conn, "select pg_wal_replay_resume()");
 }
 
 static bool config_lowers_max_settings(struct data_context *d)

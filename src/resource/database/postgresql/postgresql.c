@@ -145,8 +145,7 @@ static bool query_server_state(struct data_context *d)
                 "set_config('log_min_duration_statement', '-1', false), set_config('log_duration', 'off', false) "
                 "from (select) one left join pg_stat_wal_receiver w on w.status = 'streaming'";
         struct pg_engine *pg = pg_get_engine(d);
-        PGresult *r =
-                ensure_local_connection(d) ? pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL) : NULL;
+        auto_pqclear PGresult *r = ensure_local_connection(d) ? pg_select(pg->conn, sql) : NULL;
         struct pg_server_state *s = &pg->state;
 
         if (r == NULL) {
@@ -157,13 +156,13 @@ static bool query_server_state(struct data_context *d)
         if (strcmp(s->reload_time, pg_get_string(r, 0, 11)) != 0)
                 pg->durability_checked = false;
         *s = (struct pg_server_state){.responsive = true,
-                                      .in_recovery = pg_get_string(r, 0, 0)[0] == 't',
-                                      .managed = pg_get_string(r, 0, 4)[0] == 't',
+                                      .in_recovery = pg_get_bool(r, 0, 0),
+                                      .managed = pg_get_bool(r, 0, 4),
                                       .replayed = pg_get_number(r, 0, 5),
-                                      .at_record_boundary = pg_get_string(r, 0, 7)[0] == 't',
-                                      .waiting_for_wal = pg_get_string(r, 0, 8)[0] == 't',
-                                      .paused = pg_get_string(r, 0, 12)[0] == 't',
-                                      .delaying = pg_get_string(r, 0, 13)[0] == 't',
+                                      .at_record_boundary = pg_get_bool(r, 0, 7),
+                                      .waiting_for_wal = pg_get_bool(r, 0, 8),
+                                      .paused = pg_get_bool(r, 0, 12),
+                                      .delaying = pg_get_bool(r, 0, 13),
                                       .delay = (uint32_t)pg_get_number(r, 0, 14),
                                       .streaming = !PQgetisnull(r, 0, 9)};
         /* The replay can finish during the query, so its position is read again after the wait event. With
@@ -183,7 +182,6 @@ static bool query_server_state(struct data_context *d)
         text_copy(s->sender_host, sizeof(s->sender_host), pg_get_string(r, 0, 9));
         /* A negative age means that the clock was set back. */
         s->last_message_age_ms = pg_get_string(r, 0, 10)[0] == '-' ? 0 : pg_get_number(r, 0, 10);
-        PQclear(r);
         return true;
 }
 
@@ -234,19 +232,16 @@ static void measure_lag(struct data_context *d)
 
 bool pg_has_no_user_objects(struct data_context *d)
 {
-        PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
-                               "select not exists (select from pg_database where oid >= 16384) "
-                               "and not exists (select from pg_authid where oid >= 16384) "
-                               "and not exists (select from pg_class where oid >= 16384) "
-                               "and not exists (select from pg_proc where oid >= 16384) "
-                               "and not exists (select from pg_largeobject_metadata) "
-                               "and (not pg_is_in_recovery() or "
-                               "(select next_oid from pg_control_checkpoint()) < 16384)",
-                               0, NULL, NULL);
-        bool unused = r != NULL && pg_get_string(r, 0, 0)[0] == 't';
+        auto_pqclear PGresult *r = pg_select(pg_get_engine(d)->conn,
+                                             "select not exists (select from pg_database where oid >= 16384) "
+                                             "and not exists (select from pg_authid where oid >= 16384) "
+                                             "and not exists (select from pg_class where oid >= 16384) "
+                                             "and not exists (select from pg_proc where oid >= 16384) "
+                                             "and not exists (select from pg_largeobject_metadata) "
+                                             "and (not pg_is_in_recovery() or "
+                                             "(select next_oid from pg_control_checkpoint()) < 16384)");
 
-        PQclear(r);
-        return unused;
+        return pg_get_bool(r, 0, 0);
 }
 
 /* Detects a restored backup: its WAL position is behind the one recorded in the state file (replication rule
@@ -327,8 +322,7 @@ static void check_collation_version(struct data_context *d)
                 "select datname, datcollversion, pg_database_collation_actual_version(oid) "
                 "from pg_database where datcollversion <> pg_database_collation_actual_version(oid) and datallowconn limit 1";
         struct pg_engine *pg = pg_get_engine(d);
-        PGresult *r =
-                pg->install.version < 15 ? NULL : pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg->install.version < 15 ? NULL : pg_select(pg->conn, sql);
 
         if (PQntuples(r) > 0)
                 pg_set_warning(
@@ -338,7 +332,6 @@ static void check_collation_version(struct data_context *d)
                         pg_get_string(r, 0, 0), pg_get_string(r, 0, 1), pg_get_string(r, 0, 2));
         else if (r != NULL)
                 pg_clear_warning(d, PG_WARN_COLLATION);
-        PQclear(r);
 }
 
 static void run_housekeeping(struct data_context *d)

@@ -287,11 +287,6 @@ static inline struct pg_engine *pg_get_engine(const struct data_context *d)
         return d->engine_state;
 }
 
-static inline bool pg_has_primary(const struct data_context *d)
-{
-        return data_should_replicate_from_peer(d);
-}
-
 /* A libpq connection parameter. The libpq wrappers that follow (sql.c) wait for at most `ms` milliseconds. */
 struct pg_connect_option {
         const char *name, *value;
@@ -311,10 +306,30 @@ PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t 
  * SQLSTATE of an error. */
 PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
                    char state[6]);
-bool pg_execute(PGconn *conn, uint32_t ms, const char *sql);
+/* Like pg_select(), but returns only whether the statement has succeeded. */
+bool pg_execute(PGconn *conn, const char *sql);
 /* Returns "" for SQL NULL or a missing value. */
 const char *pg_get_string(const PGresult *result, int row, int column);
 uint64_t pg_get_number(const PGresult *result, int row, int column);
+
+static inline bool pg_get_bool(const PGresult *result, int row, int column)
+{
+        return pg_get_string(result, row, column)[0] == 't';
+}
+
+/* Like pg_query(), without parameters and with the usual time limit. */
+static inline PGresult *pg_select(PGconn *conn, const char *sql)
+{
+        return pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+}
+
+/* Frees a result when its variable goes out of scope, as in base/cleanup.h. */
+#define auto_pqclear __attribute__((cleanup(pg_cleanup_result)))
+static inline void pg_cleanup_result(PGresult **result)
+{
+        PQclear(*result);
+}
+
 /* Copies the first line of the connection's error message, without the severity. */
 void pg_copy_error_message(const PGconn *conn, char *to, size_t size);
 /* Appends name='value' to a connection string, escaping backslashes and quotes. */

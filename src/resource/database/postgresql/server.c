@@ -317,7 +317,7 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
                 return DATA_STEP_FAILED;
         }
         pg->wal_init_zero_due = data_now_ms() + WAL_INIT_ZERO_RESTORE_MS;
-        pg->primary_at_start = pg_has_primary(d) ? d->desired.owner : DATA_NO_NODE;
+        pg->primary_at_start = data_should_replicate_from_peer(d) ? d->desired.owner : DATA_NO_NODE;
         pg->sync_requested = false;
         return launch_server(d, &pg->control, spooled);
 }

@@ -148,12 +148,12 @@ bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE
                 conn = connect_probe(d, "template1", why, state);
         if (strcmp(why, strerror(EAGAIN)) == 0)
                 return false;
-        PGresult *result = conn == NULL ? NULL : pg_query(conn, INFINITE_TIMEOUT_MS, sql, 0, NULL, state);
+        auto_pqclear PGresult *result =
+                conn == NULL ? NULL : pg_query(conn, INFINITE_TIMEOUT_MS, sql, 0, NULL, state);
         if (conn != NULL && result == NULL)
                 pg_copy_error_message(conn, why, sizeof(why));
         if (is_server_failure(d, why, state))
                 text_copy(error, DATA_WARNING_SIZE, why);
-        PQclear(result);
         PQfinish(conn);
         probe_tablespaces(d);
         return true;
@@ -177,10 +177,9 @@ unsigned pg_kill_blocking_sessions(struct data_context *d)
 
         if (!pg->state.responsive || d->inspection.applied >= d->inspection.received)
                 return 0;
-        PGresult *rows = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
-        unsigned ended = (unsigned)PQntuples(rows);
-        PQclear(rows);
-        return ended;
+        auto_pqclear PGresult *rows = pg_select(pg->conn, sql);
+
+        return (unsigned)PQntuples(rows);
 }
 
 /* Spares haven's own sessions, because the end of a probe would count as a failure. */
@@ -190,12 +189,9 @@ unsigned pg_end_client_sessions(struct data_context *d)
                                   "where backend_type = 'client backend' and pid <> pg_backend_pid() "
                                   "and not (client_addr is null and application_name like 'haven%')";
         const struct pg_engine *pg = pg_get_engine(d);
-        PGresult *rows =
-                pg->state.responsive ? pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL) : NULL;
-        unsigned ended = (unsigned)PQntuples(rows);
+        auto_pqclear PGresult *rows = pg->state.responsive ? pg_select(pg->conn, sql) : NULL;
 
-        PQclear(rows);
-        return ended;
+        return (unsigned)PQntuples(rows);
 }
 
 /* The server no longer accepts connections, so the senders are found by their process titles: "postgres:

@@ -138,11 +138,10 @@ PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char
         return NULL;
 }
 
-bool pg_execute(PGconn *conn, uint32_t ms, const char *sql)
+bool pg_execute(PGconn *conn, const char *sql)
 {
-        PGresult *result = pg_query(conn, ms, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *result = pg_select(conn, sql);
 
-        PQclear(result);
         return result != NULL;
 }
 

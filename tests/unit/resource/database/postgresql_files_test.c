@@ -123,7 +123,7 @@ void pg_copy_error_message(const PGconn *conn, char *to, size_t size)
 {
         text_copy(to, size, "");
 }
-bool pg_execute(PGconn *conn, uint32_t ms, const char *sql)
+bool pg_execute(PGconn *conn, const char *sql)
 {
         return true;
 }

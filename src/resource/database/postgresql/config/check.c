@@ -172,14 +172,12 @@ static void check_apply_delay(const struct data_context *d)
 
 static void check_maintenance_database(PGconn *conn)
 {
-        PGresult *r = pg_query(
-                conn, DATA_TIMEOUT_MS,
-                "select from pg_database where datname = 'postgres' and datallowconn and datconnlimit <> 0",
-                0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(
+                conn,
+                "select from pg_database where datname = 'postgres' and datallowconn and datconnlimit <> 0");
 
         if (r != NULL && PQntuples(r) == 0)
                 puts("incompatible: replicas connect to the database postgres, which is missing or allows no connections; create it, or run ALTER DATABASE postgres ALLOW_CONNECTIONS true CONNECTION LIMIT -1");
-        PQclear(r);
 }
 
 /* Reports invalid rules in pg_hba.conf. A running server keeps its previous rules, but does not start with an
@@ -189,7 +187,7 @@ static void check_hba_errors(PGconn *conn)
         static const char sql[] =
                 "select current_setting('hba_file'), line_number, coalesce(error, 'invalid rule') from pg_hba_file_rules "
                 "where type is null and line_number is not null";
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(conn, sql);
         char line[PG_PATH_SIZE + DATA_TEXT_SIZE];
 
         for (int i = 0; i < PQntuples(r); i++) {
@@ -197,7 +195,6 @@ static void check_hba_errors(PGconn *conn)
                             pg_get_string(r, i, 1), pg_get_string(r, i, 2));
                 printf("incompatible: PostgreSQL rejects %s\n", text_sanitize(line));
         }
-        PQclear(r);
 }
 
 static void check_running_server(struct data_context *d)
@@ -207,9 +204,8 @@ static void check_running_server(struct data_context *d)
         if (pg_get_engine(d)->postmaster.pid == 0)
                 return;
         PGconn *conn = pg_connect_local(d, "template1", why, sizeof(why));
-        PGresult *r =
-                pg_query(conn, DATA_TIMEOUT_MS,
-                         "select subname from pg_subscription where subsynccommit = 'off'", 0, NULL, NULL);
+        auto_pqclear PGresult *r =
+                pg_select(conn, "select subname from pg_subscription where subsynccommit = 'off'");
 
         for (int i = 0; i < PQntuples(r); i++) {
                 text_copy(why, sizeof(why), pg_get_string(r, i, 0));
@@ -227,7 +223,6 @@ static void check_running_server(struct data_context *d)
                 printf("incompatible: the role %s is not a superuser, but haven needs superuser rights to manage the server\n",
                        d->settings.user);
         check_hba_errors(conn);
-        PQclear(r);
         check_maintenance_database(conn);
         PQfinish(conn);
 }

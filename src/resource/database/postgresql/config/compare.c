@@ -29,9 +29,9 @@ struct config_snapshot {
 
 static bool query_config_snapshot(PGconn *conn, struct config_snapshot *f)
 {
-        return (f->settings = pg_query(conn, DATA_TIMEOUT_MS, settings_sql, 0, NULL, NULL)) != NULL &&
-               (f->extensions = pg_query(conn, DATA_TIMEOUT_MS, extensions_sql, 0, NULL, NULL)) != NULL &&
-               (f->rules = pg_query(conn, DATA_TIMEOUT_MS, hba_rules_sql, 0, NULL, NULL)) != NULL;
+        return (f->settings = pg_select(conn, settings_sql)) != NULL &&
+               (f->extensions = pg_select(conn, extensions_sql)) != NULL &&
+               (f->rules = pg_select(conn, hba_rules_sql)) != NULL;
 }
 
 static void free_config_snapshot(struct config_snapshot *f)
@@ -60,11 +60,11 @@ static void compare_settings(const PGresult *ours, const PGresult *theirs, struc
                 int k = find_row(theirs, name);
 
                 if (k == -1 || strcmp(pg_get_string(ours, i, 1), pg_get_string(theirs, k, 1)) == 0 ||
-                    (pg_get_string(ours, i, 2)[0] != 't' && pg_get_string(theirs, k, 2)[0] != 't'))
+                    (!pg_get_bool(ours, i, 2) && !pg_get_bool(theirs, k, 2)))
                         continue;
                 text_format(text, sizeof(text), "%s (%s here, %s there)", name, pg_get_string(ours, i, 4),
                             pg_get_string(theirs, k, 4));
-                pg_name_list_add(names, pg_get_string(ours, i, 3)[0] == 't' ? text : name);
+                pg_name_list_add(names, pg_get_bool(ours, i, 3) ? text : name);
         }
 }
 
@@ -123,7 +123,7 @@ void pg_compare_config_to_primary(struct data_context *d)
         struct config_snapshot ours = {0}, theirs = {0};
         char why[DATA_TEXT_SIZE];
 
-        if (!pg_has_primary(d) || !pg->state.streaming || pg->needs_restart)
+        if (!data_should_replicate_from_peer(d) || !pg->state.streaming || pg->needs_restart)
                 return;
         if (data_now_ms() < pg->readiness.compare_due &&
             strcmp(pg->readiness.compared_reload_time, pg->state.reload_time) == 0)

@@ -27,7 +27,7 @@ static void override_unsafe_settings(struct data_context *d)
                 "or place = 2 and (setting ~* " UNSAFE_VALUES_REGEX
                 " or lower(setting) = 'remote_apply') and name in (select name "
                 "from f where place = 1 and setting = 'on' and sourcefile like '%/postgresql.auto.conf')";
-        PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(pg_get_engine(d)->conn, sql);
         char text[PG_WARNING_SIZE] = "";
         size_t n = 0;
 
@@ -36,7 +36,7 @@ static void override_unsafe_settings(struct data_context *d)
         pg_get_engine(d)->durability_checked = true;
         for (int i = 0; i < PQntuples(r); i++) {
                 const char *name = pg_get_string(r, i, 0);
-                bool in_effect = pg_get_string(r, i, 3)[0] == 't';
+                bool in_effect = pg_get_bool(r, i, 3);
 
                 if (in_effect && !pg_set_parameter(d, name, "on"))
                         pg_get_engine(d)->durability_checked = false;
@@ -51,7 +51,6 @@ static void override_unsafe_settings(struct data_context *d)
                                          n == 0 ? "" : "; ", name, pg_get_string(r, i, 1),
                                          pg_get_string(r, i, 2));
         }
-        PQclear(r);
         text_copy(pg_get_engine(d)->warning[PG_WARN_OVERRIDDEN], PG_WARNING_SIZE, text);
 }
 
@@ -64,20 +63,19 @@ static void make_subscriptions_synchronous(struct data_context *d)
                 "select datname, subname, format('alter subscription %I set (synchronous_commit = on)', subname) "
                 "from pg_subscription join pg_database b on b.oid = subdbid where subsynccommit = 'off' "
                 "order by random() limit 4";
-        PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(pg_get_engine(d)->conn, sql);
         char why[DATA_TEXT_SIZE];
 
         for (int i = 0; i < PQntuples(r); i++) {
                 PGconn *conn = pg_connect_local(d, pg_get_string(r, i, 0), why, sizeof(why));
 
-                if (pg_execute(conn, DATA_TIMEOUT_MS, pg_get_string(r, i, 2)))
+                if (pg_execute(conn, pg_get_string(r, i, 2)))
                         data_log_event(
                                 d,
                                 "subscription %s in database %s: haven has set synchronous_commit to 'on', so that a failover loses no rows that the subscription has received",
                                 pg_get_string(r, i, 1), pg_get_string(r, i, 0));
                 PQfinish(conn);
         }
-        PQclear(r);
 }
 
 /* Warns about unsafe values of synchronous_commit for a role, database, subscription or extension. Extensions
@@ -94,7 +92,7 @@ static void warn_about_unsafe_settings(struct data_context *d)
                 "select setting, 'extension ' || split_part(name, '.', 1) from pg_settings "
                 "where name like '%.synchronous_commit') s where setting ~* " UNSAFE_VALUES_REGEX
                 " order by subject";
-        PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(pg_get_engine(d)->conn, sql);
         struct pg_name_list names = {0};
         char text[PG_WARNING_SIZE];
 
@@ -106,7 +104,6 @@ static void warn_about_unsafe_settings(struct data_context *d)
                                pg_name_list_format(&names, text));
         else if (r != NULL)
                 pg_clear_warning(d, PG_WARN_UNSAFE_COMMITS);
-        PQclear(r);
 }
 
 void pg_check_durability(struct data_context *d, bool thorough)

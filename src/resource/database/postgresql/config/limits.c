@@ -38,11 +38,10 @@ static bool has_limit_below_primary(struct data_context *d)
 
         for (int i = 0; i < PG_LIMIT_COUNT && !below; i++) {
                 const char *name = pg_limit_name(i);
-                PGresult *r =
+                auto_pqclear PGresult *r =
                         pg_query(pg->conn, DATA_TIMEOUT_MS, "select current_setting($1)", 1, &name, NULL);
 
                 below = r != NULL && pg_get_number(r, 0, 0) < pg_limit_in_control_file(&pg->control, i);
-                PQclear(r);
         }
         return below;
 }
@@ -76,13 +75,12 @@ static bool primary_was_shut_down(struct data_context *d)
                 "select ('x' || left(max(name), 8))::bit(32)::int, (select bytes_per_wal_segment from pg_control_init()) "
                 "from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'";
         const struct pg_engine *pg = pg_get_engine(d);
-        PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(pg->conn, sql);
         uint64_t end = pg->state.position, segment = pg_get_number(r, 0, 1);
         char program[PG_PATH_SIZE], wal[PG_PATH_SIZE], timeline[32], from[48], to[48], output[16384];
         char *argv[] = {program, (char[]){"-p"}, pg_data_path(d, "pg_wal", wal), timeline, from, to, NULL};
 
         text_format(timeline, sizeof(timeline), "--timeline=%s", pg_get_string(r, 0, 0));
-        PQclear(r);
         if (segment == 0 || end == 0)
                 return false;
         uint64_t into = (end - 1) % segment + 1,

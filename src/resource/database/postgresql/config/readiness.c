@@ -27,7 +27,7 @@ static bool find_hba_error(struct data_context *d, char to[static DATA_TEXT_SIZE
                             data_error_text(-pg->files.hba_error));
                 return true;
         }
-        PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(pg->conn, sql);
         bool found = PQntuples(r) > 0;
         if (found) {
                 char *text = pg_conf_load_text(pg_data_path(d, PG_HBA_FILE, path));
@@ -38,7 +38,6 @@ static bool find_hba_error(struct data_context *d, char to[static DATA_TEXT_SIZE
                             origin != 0 ? user : path, origin != 0 ? origin : line);
                 free(text);
         }
-        PQclear(r);
         return found;
 }
 
@@ -167,8 +166,7 @@ static void warn_if_restart_pending(struct data_context *d)
                 "where lower(f.name) = lower(s.name) and f.error is not null or f.error like '%\"' || s.name || '\"%') "
                 "order by 1";
         const struct pg_engine *pg = pg_get_engine(d);
-        PGresult *r =
-                pg->files.error[0] != '\0' ? NULL : pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg->files.error[0] != '\0' ? NULL : pg_select(pg->conn, sql);
         unsigned int raised = pg_limits_above_configured_mask(d);
         struct pg_name_list names = {0};
         char text[PG_WARNING_SIZE];
@@ -182,7 +180,6 @@ static void warn_if_restart_pending(struct data_context *d)
                 if (strstr(names.text, pg_get_string(r, i, 0)) == NULL &&
                     is_restart_pending(d, pg_get_string(r, i, 0)))
                         pg_name_list_add(&names, pg_get_string(r, i, 0));
-        PQclear(r);
         if (names.text[0] == '\0')
                 pg_clear_warning(d, PG_WARN_RESTART_NEEDED);
         else
@@ -201,8 +198,8 @@ static void restart_replica_if_outdated(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         bool replicates = pg->state.streaming || (pg->state.paused && d->desired.delay != 0);
-        bool may_restart = pg_has_primary(d) && !d->desired.alone && replicates && !pg->needs_restart &&
-                           pg->warning[PG_WARN_CONFIG_INVALID][0] == '\0';
+        bool may_restart = data_should_replicate_from_peer(d) && !d->desired.alone && replicates &&
+                           !pg->needs_restart && pg->warning[PG_WARN_CONFIG_INVALID][0] == '\0';
         char address[IP_TEXT_SIZE];
 
         if (may_restart && pg_limits_need_restart(d, pg->state.paused)) {

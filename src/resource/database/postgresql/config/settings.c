@@ -246,7 +246,7 @@ static int replace_parameter_line(struct data_context *d, const char *file, cons
 
 static bool reload_server_config(struct data_context *d)
 {
-        return pg_execute(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
+        return pg_execute(pg_get_engine(d)->conn, "select pg_reload_conf()");
 }
 
 void pg_settings_refresh(struct data_context *d)
@@ -302,7 +302,7 @@ static bool alter_system(struct data_context *d, const char *name, const char *v
         else
                 return false;
         PQfreemem(literal);
-        return pg_execute(conn, DATA_TIMEOUT_MS, sql);
+        return pg_execute(conn, sql);
 }
 
 static bool is_set_in_auto_conf(const struct pg_conf *conf, const char *name)

@@ -194,18 +194,15 @@ static bool has_checkpointed_timeline(struct data_context *d, const char *name, 
 {
         char why[DATA_TEXT_SIZE];
         PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
-        PGresult *r = pg_query(
-                conn, DATA_TIMEOUT_MS,
-                "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
-                "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int",
-                0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(
+                conn, "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
+                      "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int");
         bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
 
         if (conn == NULL)
                 data_set_status(d, "cannot open a connection to the new primary %s: %s", name, why);
         else if (!written)
                 data_set_status(d, "waiting for the new primary %s to complete its first checkpoint", name);
-        PQclear(r);
         PQfinish(conn);
         return written;
 }
@@ -220,11 +217,9 @@ static bool can_rewind_from_replica(struct data_context *d, uint32_t timeline)
         if (version < 14 || version > 15)
                 return version > 15;
         PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "select timeline_id from pg_control_checkpoint()", 0,
-                               NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(conn, "select timeline_id from pg_control_checkpoint()");
         bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
 
-        PQclear(r);
         PQfinish(conn);
         return written;
 }
@@ -233,14 +228,12 @@ static bool can_rewind_from_replica(struct data_context *d, uint32_t timeline)
  * respond. */
 static bool query_local_system_info(struct data_context *d, uint64_t *ret_system, uint64_t *ret_segment_size)
 {
-        PGresult *r = pg_query(
-                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
-                "select system_identifier, bytes_per_wal_segment from pg_control_system(), pg_control_init()",
-                0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(
+                pg_get_engine(d)->conn,
+                "select system_identifier, bytes_per_wal_segment from pg_control_system(), pg_control_init()");
 
         *ret_system = pg_get_number(r, 0, 0);
         *ret_segment_size = pg_get_number(r, 0, 1);
-        PQclear(r);
         return *ret_system != 0 && *ret_segment_size != 0;
 }
 
@@ -254,7 +247,8 @@ static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t
         char text[PG_PATH_SIZE], line[16];
 
         text_format(text, sizeof(text), "TIMELINE_HISTORY %u", theirs);
-        PGresult *r = theirs == 1 ? NULL : pg_query(conn, DATA_TIMEOUT_MS, text, PG_SIMPLE_QUERY, NULL, NULL);
+        auto_pqclear PGresult *r =
+                theirs == 1 ? NULL : pg_query(conn, DATA_TIMEOUT_MS, text, PG_SIMPLE_QUERY, NULL, NULL);
         if (theirs != 1 && r == NULL)
                 return false;
         const char *history = pg_get_string(r, 0, 1);
@@ -268,7 +262,6 @@ static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t
          * local one. */
         *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != NULL) &&
                            strncmp(history, own, (size_t)n) != 0;
-        PQclear(r);
         return true;
 }
 
@@ -415,13 +408,10 @@ static bool primary_ran_unmanaged(struct data_context *d)
 {
         char why[DATA_TEXT_SIZE];
         PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
-        PGresult *r =
-                pg_query(conn, DATA_TIMEOUT_MS,
-                         "select size is not null from pg_stat_file('" PG_UNMANAGED_MARKER_FILE "', true)", 0,
-                         NULL, NULL);
-        bool foreign = pg_get_string(r, 0, 0)[0] == 't';
+        auto_pqclear PGresult *r = pg_select(
+                conn, "select size is not null from pg_stat_file('" PG_UNMANAGED_MARKER_FILE "', true)");
+        bool foreign = pg_get_bool(r, 0, 0);
 
-        PQclear(r);
         PQfinish(conn);
         return foreign;
 }
@@ -467,7 +457,8 @@ static enum pg_compare_result check_divergence(struct data_context *d)
         const char *name = d->settings.node[d->desired.owner].name;
         char why[DATA_TEXT_SIZE];
         PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
+        auto_pqclear PGresult *r =
+                pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
         enum pg_compare_result comparison = PG_COMPARE_UNAVAILABLE;
         uint64_t system, segment_size;
 
@@ -499,7 +490,6 @@ static enum pg_compare_result check_divergence(struct data_context *d)
                     !has_checkpointed_timeline(d, name, theirs))
                         comparison = PG_COMPARE_NOT_READY;
         }
-        PQclear(r);
         PQfinish(conn);
         return comparison;
 }

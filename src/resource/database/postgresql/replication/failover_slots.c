@@ -60,7 +60,7 @@ static PGresult *list_originals(PGconn *primary)
                 "from pg_replication_slots where failover and not temporary and invalidation_reason is null "
                 "and confirmed_flush_lsn is not null and slot_name !~ '^pg_[0-9]+_sync_'";
 
-        return pg_query(primary, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        return pg_select(primary, sql);
 }
 
 static bool needs_copies(const PGresult *originals)
@@ -86,11 +86,6 @@ static PGresult *inspect_copies(PGconn *standby, const PGresult *originals, cons
         return pg_query(standby, DATA_TIMEOUT_MS, sql, ARRAY_SIZE(values), values, NULL);
 }
 
-static bool is_true(const PGresult *copies, int column)
-{
-        return pg_get_string(copies, 0, column)[0] == 't';
-}
-
 /* Drops the failover slots that remain from this server's time as the primary, because the worker fails while
  * a slot that it did not create has the name of an original. If the worker is not enabled, the old slot is
  * better than none.
@@ -109,7 +104,7 @@ static void drop_leftover_slots(PGconn *conn, const PGresult *originals)
                 "from pg_replication_slots where slot_name = $1 and invalidation_reason is null and "
                 "(select count(*) from pg_replication_slots) < current_setting('max_replication_slots')::int";
         const char *names = pg_get_string(originals, 0, ORIGINALS_ALL);
-        PGresult *leftovers = pg_query(conn, DATA_TIMEOUT_MS, list, 1, &names, NULL);
+        auto_pqclear PGresult *leftovers = pg_query(conn, DATA_TIMEOUT_MS, list, 1, &names, NULL);
 
         for (int i = 0; i < PQntuples(leftovers); i++) {
                 const char *name = pg_get_string(leftovers, i, 0);
@@ -117,7 +112,6 @@ static void drop_leftover_slots(PGconn *conn, const PGresult *originals)
                 PQclear(pg_query(conn, DATA_TIMEOUT_MS, hold, 1, &name, NULL));
                 pg_slot_drop(conn, name);
         }
-        PQclear(leftovers);
 }
 
 /* Drops each holder unless the copy of one of `originals` has yet to take its place. A holder would otherwise
@@ -145,7 +139,7 @@ static void hasten_copies(struct data_context *d, PGconn *primary, const PGresul
         if (!replica.missing)
                 return;
         pg_set_interrupt_fd(d->ipc_fd);
-        (void)pg_execute(primary, DATA_TIMEOUT_MS, "select pg_log_standby_snapshot()");
+        (void)pg_execute(primary, "select pg_log_standby_snapshot()");
         pg_set_interrupt_fd(-1);
 }
 
@@ -160,8 +154,8 @@ static void record_comparison(struct data_context *d, const PGresult *copies)
 {
         bool was_missing = replica.missing;
 
-        replica.missing = is_true(copies, COPIES_MISSING);
-        replica.behind = is_true(copies, COPIES_BEHIND);
+        replica.missing = pg_get_bool(copies, 0, COPIES_MISSING);
+        replica.behind = pg_get_bool(copies, 0, COPIES_BEHIND);
         if (replica.missing && !was_missing)
                 replica.urgent_until = data_now_ms() + URGENT_PERIOD_MS;
         if (was_missing && !replica.missing)
@@ -234,21 +228,19 @@ static void inspect_replica(struct data_context *d)
 /* Returns true if `node` lacks a copy that it is configured to create, or cannot be queried. */
 static bool is_copy_expected(struct data_context *d, uint8_t node)
 {
-        PGresult *originals = list_originals(pg_get_engine(d)->conn);
+        auto_pqclear PGresult *originals = list_originals(pg_get_engine(d)->conn);
         bool expected = originals == NULL || needs_copies(originals);
         char why[DATA_TEXT_SIZE];
 
         if (originals != NULL && expected) {
                 pg_set_interrupt_fd(d->ipc_fd);
                 PGconn *standby = pg_connect_to_node(d, node, false, why, sizeof(why));
-                PGresult *copies = inspect_copies(standby, originals, originals);
+                auto_pqclear PGresult *copies = inspect_copies(standby, originals, originals);
                 pg_set_interrupt_fd(-1);
                 expected = copies == NULL ||
-                           (is_true(copies, COPIES_MISSING) && is_true(copies, COPIES_ENABLED));
-                PQclear(copies);
+                           (pg_get_bool(copies, 0, COPIES_MISSING) && pg_get_bool(copies, 0, COPIES_ENABLED));
                 PQfinish(standby);
         }
-        PQclear(originals);
         return expected;
 }
 

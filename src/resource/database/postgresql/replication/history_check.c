@@ -59,12 +59,12 @@ void pg_history_update_check_state(struct data_context *d)
                 unblock_stuck_startup(d);
         else if (history_check.phase == HISTORY_NEEDS_WAL ||
                  (history_check.phase == HISTORY_FRESHLY_COPIED &&
-                  (!pg_has_primary(d) || pg_may_have_unreplicated_data(d))))
+                  (!data_should_replicate_from_peer(d) || pg_may_have_unreplicated_data(d))))
                 /* The server is running now, so require the WAL comparison that its start has skipped. Only
                  * haven's own copy of the primary is exempt. Data that may exist on no other node is not such
                  * a copy; it can be a backup that an administrator has restored. */
                 history_check.phase = HISTORY_UNCHECKED;
-        else if (pg_has_primary(d) && !pg_history_needs_check(d))
+        else if (data_should_replicate_from_peer(d) && !pg_history_needs_check(d))
                 pg_history_mark_verified(d);
 }
 
@@ -109,16 +109,14 @@ bool pg_history_blocks_connection(const struct data_context *d)
 static bool is_waiting_for_archive(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        PGresult *r =
-                pg_query(pg->conn, DATA_TIMEOUT_MS,
-                         "select pid, pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') from pg_stat_activity "
-                         "where backend_type = 'startup'",
-                         0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(
+                pg->conn,
+                "select pid, pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') from pg_stat_activity "
+                "where backend_type = 'startup'");
         int pid = (int)pg_get_number(r, 0, 0);
         bool unchanged = r != NULL && pg_get_number(r, 0, 1) == pg->state.replayed;
         char path[64], children[64];
 
-        PQclear(r);
         text_format(path, sizeof(path), "/proc/%d/task/%d/children", pid, pid);
         return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_wal_segment(d);
 }

@@ -33,12 +33,10 @@ static void save_names(const struct data_context *d, const char *lines)
 
 void pg_lost_slots_record_expected(struct data_context *d, PGconn *primary)
 {
-        PGresult *names = pg_query(primary, DATA_TIMEOUT_MS, AS_LINES(NAMES_IN_FILE " union " VALID_SLOTS), 0,
-                                   NULL, NULL);
+        auto_pqclear PGresult *names = pg_select(primary, AS_LINES(NAMES_IN_FILE " union " VALID_SLOTS));
 
         if (names != NULL)
                 save_names(d, pg_get_string(names, 0, 0));
-        PQclear(names);
 }
 
 void pg_lost_slots_report(struct data_context *d)
@@ -51,8 +49,7 @@ void pg_lost_slots_report(struct data_context *d)
                 pg_clear_warning(d, PG_WARN_SLOTS_LOST);
                 return;
         }
-        PGresult *lost = pg_query(pg->conn, DATA_TIMEOUT_MS, AS_LINES(NAMES_IN_FILE " except " VALID_SLOTS),
-                                  0, NULL, NULL);
+        auto_pqclear PGresult *lost = pg_select(pg->conn, AS_LINES(NAMES_IN_FILE " except " VALID_SLOTS));
         if (lost == NULL)
                 return;
         const char *lines = pg_get_string(lost, 0, 0);
@@ -61,7 +58,6 @@ void pg_lost_slots_report(struct data_context *d)
                 text_format(text, sizeof(text), "%.*s", (int)n, lines);
                 pg_name_list_add(&names, text);
         }
-        PQclear(lost);
         if (names.text[0] == '\0')
                 pg_clear_warning(d, PG_WARN_SLOTS_LOST);
         else

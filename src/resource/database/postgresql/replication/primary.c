@@ -82,12 +82,11 @@ static void await_promotion(struct data_context *d)
         while (!writes && (now = data_now_ms()) < until) {
                 if (access(path, F_OK) == -1 && pg_unlogged_remove_stash(d))
                         pg_create_standby_signal(d);
-                PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+                auto_pqclear PGresult *r = pg_select(pg->conn, sql);
                 writes = r != NULL && pg_get_string(r, 0, 0)[0] == 'f';
-                bool sleeps = r != NULL && pg_get_string(r, 0, 1)[0] == 't';
-                PQclear(r);
+                bool sleeps = pg_get_bool(r, 0, 1);
                 if (sleeps && now >= wake) {
-                        pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
+                        pg_execute(pg->conn, "select pg_reload_conf()");
                         wake = now + WAKEUP_INTERVAL_MS;
                 }
                 if (!writes)
@@ -141,10 +140,9 @@ static void repeat_promotion_request(struct data_context *d)
         text_format(
                 age, sizeof(age), "%llu",
                 (unsigned long long)(data_now_ms() + HOUSEKEEPING_DELAY_MS - pg->housekeeping_not_before));
-        PGresult *repeated = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, NULL);
+        auto_pqclear PGresult *repeated = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, NULL);
         if (PQntuples(repeated) > 0)
                 pg->housekeeping_not_before = data_now_ms() + HOUSEKEEPING_DELAY_MS;
-        PQclear(repeated);
 }
 
 enum data_step_result pg_promote(struct data_context *d)
@@ -169,7 +167,7 @@ enum data_step_result pg_promote(struct data_context *d)
                 data_set_status(d, "promoting the server");
                 pg->post_promotion_done = false;
                 pg->housekeeping_not_before = data_now_ms() + HOUSEKEEPING_DELAY_MS;
-                if (!pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_promote(false)")) {
+                if (!pg_execute(pg->conn, "select pg_promote(false)")) {
                         char why[DATA_TEXT_SIZE];
 
                         pg_copy_error_message(pg->conn, why, sizeof(why));
@@ -200,9 +198,8 @@ static bool create_replication_role(struct data_context *d)
                 PQencryptPasswordConn(pg->conn, d->settings.secret, PG_REPLICATION_USER, "scram-sha-256");
         char *literal = verifier == NULL ? NULL : PQescapeLiteral(pg->conn, verifier, strlen(verifier)),
              sql[2048];
-        PGresult *r =
-                pg_query(pg->conn, DATA_TIMEOUT_MS,
-                         "select from pg_authid where rolname = '" PG_REPLICATION_USER "'", 0, NULL, NULL);
+        auto_pqclear PGresult *r =
+                pg_select(pg->conn, "select from pg_authid where rolname = '" PG_REPLICATION_USER "'");
         bool done = false;
 
         if (literal != NULL && r != NULL) {
@@ -210,21 +207,19 @@ static bool create_replication_role(struct data_context *d)
                             "%s role " PG_REPLICATION_USER
                             " login replication connection limit -1 valid until 'infinity' password %s",
                             PQntuples(r) == 0 ? "create" : "alter", literal);
-                done = pg_execute(pg->conn, DATA_TIMEOUT_MS, sql);
-                PGresult *granted = pg_query(pg->conn, DATA_TIMEOUT_MS, grants, PG_SIMPLE_QUERY, NULL, NULL);
+                done = pg_execute(pg->conn, sql);
+                auto_pqclear PGresult *granted =
+                        pg_query(pg->conn, DATA_TIMEOUT_MS, grants, PG_SIMPLE_QUERY, NULL, NULL);
                 done = done && granted != NULL;
-                PQclear(granted);
                 /* The replication role may not have this privilege through PUBLIC, and a former primary needs
                  * it to run pg_rewind. */
-                (void)pg_execute(pg->conn, DATA_TIMEOUT_MS,
-                                 "grant connect on database postgres to " PG_REPLICATION_USER);
+                (void)pg_execute(pg->conn, "grant connect on database postgres to " PG_REPLICATION_USER);
                 if (pg->install.version >= PG_VERSION_FAILOVER_SLOTS) /* See failover_slots.c. */
                         done = done &&
                                pg_execute(
-                                       pg->conn, DATA_TIMEOUT_MS,
+                                       pg->conn,
                                        "grant execute on function pg_log_standby_snapshot() to " PG_REPLICATION_USER);
         }
-        PQclear(r);
         PQfreemem(literal);
         PQfreemem(verifier);
         return done;
@@ -233,15 +228,13 @@ static bool create_replication_role(struct data_context *d)
 /* Reads a digest of the attributes with which the replication role logs in. Returns false if the query fails. */
 static bool read_replication_role(struct data_context *d, char digest[static PG_ROLE_DIGEST_SIZE])
 {
-        PGresult *r = pg_query(
-                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
+        auto_pqclear PGresult *r = pg_select(
+                pg_get_engine(d)->conn,
                 "select coalesce(max(hashtext(row(rolpassword, rolcanlogin, rolreplication, rolconnlimit, "
-                "rolvaliduntil)::text)), 0) from pg_authid where rolname = '" PG_REPLICATION_USER "'",
-                0, NULL, NULL);
+                "rolvaliduntil)::text)), 0) from pg_authid where rolname = '" PG_REPLICATION_USER "'");
 
         if (r != NULL)
                 text_copy(digest, PG_ROLE_DIGEST_SIZE, pg_get_string(r, 0, 0));
-        PQclear(r);
         return r != NULL;
 }
 

@@ -14,8 +14,8 @@
 
 bool pg_may_replicate(const struct data_context *d)
 {
-        return pg_has_primary(d) && !pg_has_marker(d, PG_MARKER_PROMOTED) && !pg_has_run_unmanaged(d) &&
-               !pg_history_blocks_connection(d);
+        return data_should_replicate_from_peer(d) && !pg_has_marker(d, PG_MARKER_PROMOTED) &&
+               !pg_has_run_unmanaged(d) && !pg_history_blocks_connection(d);
 }
 
 /* Chooses between a rewind and a new copy, and decides whether the old data is kept. */
@@ -53,7 +53,7 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
                 }
                 data_set_status(d, "connecting to the primary %s", owner);
                 /* A reload makes the server retry its connection to the primary at once. */
-                pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
+                pg_execute(pg->conn, "select pg_reload_conf()");
                 return DATA_STEP_PENDING;
         case PG_COMPARE_DIVERGED:
         case PG_COMPARE_TIMELINE_CONFLICT:
@@ -105,7 +105,7 @@ enum data_step_result pg_follow(struct data_context *d)
         pg_update_apply_delay(d);
         if (!set_replication_source(d, !pg_may_replicate(d)))
                 return DATA_STEP_PENDING;
-        if (!pg_has_primary(d)) {
+        if (!data_should_replicate_from_peer(d)) {
                 pg_set_status_with_warnings(d, "running read-only; waiting for a primary");
                 return DATA_STEP_DONE;
         }
@@ -199,7 +199,7 @@ static bool clone_if_rewind_unusable(struct data_context *d)
 enum data_step_result pg_demote(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        bool no_primary = !pg_has_primary(d);
+        bool no_primary = !data_should_replicate_from_peer(d);
 
         if (data_job_is_running(d) && strcmp(d->job.name, "copy") == 0 &&
             d->desired.owner != d->replacement.source) {
@@ -238,7 +238,7 @@ enum data_step_result pg_demote(struct data_context *d)
 enum data_step_result pg_resynchronize(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        bool no_primary = !pg_has_primary(d);
+        bool no_primary = !data_should_replicate_from_peer(d);
 
         if (pg_report_unusable_data_dir(d))
                 return DATA_STEP_FAILED;
@@ -264,7 +264,8 @@ enum data_step_result pg_prepare_replica(struct data_context *d)
         enum data_step_result step = pg_start_standby(d);
 
         pg_history_update_check_state(d);
-        if (step == DATA_STEP_FAILED && pg_get_engine(d)->starts_failed > 0 && pg_has_primary(d) &&
+        if (step == DATA_STEP_FAILED && pg_get_engine(d)->starts_failed > 0 &&
+            data_should_replicate_from_peer(d) &&
             (clone_if_rewind_unusable(d) || pg_repair_timeline_history(d)))
                 return DATA_STEP_PENDING;
         if (step != DATA_STEP_DONE)

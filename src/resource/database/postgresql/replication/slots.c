@@ -30,12 +30,10 @@ void pg_slot_name(const struct data_context *d, uint8_t node, char *to, size_t s
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal)
 {
         const char *values[] = {name, reserve_wal ? "true" : "false"};
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "select pg_create_physical_replication_slot($1, $2)", 2,
-                               values, NULL);
-        bool created = r != NULL;
+        auto_pqclear PGresult *r = pg_query(
+                conn, DATA_TIMEOUT_MS, "select pg_create_physical_replication_slot($1, $2)", 2, values, NULL);
 
-        PQclear(r);
-        return created;
+        return r != NULL;
 }
 
 void pg_slot_drop(PGconn *conn, const char *name)
@@ -64,29 +62,25 @@ void pg_slots_maintain(struct data_context *d)
         bool leads = !pg->state.in_recovery;
         uint64_t there = 0;
         char name[64];
-        PGresult *rows =
-                pg_query(pg->conn, DATA_TIMEOUT_MS,
-                         "select slot_name, restart_lsn is not null, coalesce(wal_status = 'lost', false) "
-                         "from pg_replication_slots where slot_type = 'physical' and not active "
-                         "and slot_name like 'haven\\_%' union all "
-                         "select slot_name, null, null from pg_replication_slots where active",
-                         0, NULL, NULL);
+        auto_pqclear PGresult *rows = pg_select(
+                pg->conn, "select slot_name, restart_lsn is not null, coalesce(wal_status = 'lost', false) "
+                          "from pg_replication_slots where slot_type = 'physical' and not active "
+                          "and slot_name like 'haven\\_%' union all "
+                          "select slot_name, null, null from pg_replication_slots where active");
 
         if (rows == NULL)
                 return;
         for (int i = 0; i < PQntuples(rows); i++) {
                 const char *slot = pg_get_string(rows, i, 0);
                 uint8_t node = find_node_for_slot(d, slot);
-                bool active = PQgetisnull(rows, i, 1), keeps = pg_get_string(rows, i, 1)[0] == 't';
+                bool active = PQgetisnull(rows, i, 1), keeps = pg_get_bool(rows, i, 1);
 
-                if (active ||
-                    (node != DATA_NO_NODE && keeps == leads && pg_get_string(rows, i, 2)[0] != 't')) {
+                if (active || (node != DATA_NO_NODE && keeps == leads && !pg_get_bool(rows, i, 2))) {
                         there |= node == DATA_NO_NODE ? 0 : UINT64_C(1) << node;
                         continue;
                 }
                 pg_slot_drop(pg->conn, slot);
         }
-        PQclear(rows);
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
                 if (d->settings.node[i].name[0] == '\0' || i == d->settings.self || there >> i & 1)
                         continue;

@@ -139,19 +139,16 @@ void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to,
 void pg_start_checkpoint(struct data_context *d, bool proves)
 {
         struct pg_engine *pg = pg_get_engine(d);
+        char port[16], why[DATA_TEXT_SIZE];
         const struct pg_connect_option options[] = {
-                {"host", pg->postmaster.socket_dir}, {"port", NULL},
+                {"host", pg->postmaster.socket_dir}, {"port", port},
                 {"user", d->settings.user},          {"dbname", PQdb(pg->conn)},
                 {"application_name", "haven"},       {NULL, NULL}};
-        struct pg_connect_option all[ARRAY_SIZE(options)];
-        char port[16], why[DATA_TEXT_SIZE];
 
         if (pg->checkpoint_conn != NULL)
                 return;
-        memcpy(all, options, sizeof(all));
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
-        all[1].value = port;
-        pg->checkpoint_conn = pg_connect(all, DATA_TIMEOUT_MS, why, sizeof(why));
+        pg->checkpoint_conn = pg_connect(options, DATA_TIMEOUT_MS, why, sizeof(why));
         pg->checkpoint_verifies_sync = proves;
         if (pg->checkpoint_conn != NULL && PQsendQuery(pg->checkpoint_conn, "checkpoint") != 1) {
                 PQfinish(pg->checkpoint_conn);
@@ -162,15 +159,13 @@ void pg_start_checkpoint(struct data_context *d, bool proves)
 static void poll_checkpoint(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        bool done = false;
 
         if (pg->checkpoint_conn == NULL)
                 return;
         if (PQconsumeInput(pg->checkpoint_conn) == 1 && PQisBusy(pg->checkpoint_conn))
                 return;
-        PGresult *result = PQgetResult(pg->checkpoint_conn);
-        done = PQresultStatus(result) == PGRES_COMMAND_OK;
-        PQclear(result);
+        auto_pqclear PGresult *result = PQgetResult(pg->checkpoint_conn);
+        bool done = PQresultStatus(result) == PGRES_COMMAND_OK;
         PQfinish(pg->checkpoint_conn);
         pg->checkpoint_conn = NULL;
         if (done && pg->checkpoint_verifies_sync && pg->state.sync_names[0] != '\0') {
@@ -233,17 +228,16 @@ static void update_replica_state(struct data_context *d, const PGresult *rows, i
  * has every acknowledged commit once it has flushed that position. Returns false if the query fails. */
 static bool record_sync_start_lsn(struct pg_engine *pg, uint64_t nodes)
 {
-        PGresult *now =
-                nodes == 0 ? NULL
-                           : pg_query(pg->conn, DATA_TIMEOUT_MS,
-                                      "select pg_wal_lsn_diff(case when pg_is_in_recovery() then "
-                                      "pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end, '0/0')",
-                                      0, NULL, NULL);
+        auto_pqclear PGresult *now =
+                nodes == 0
+                        ? NULL
+                        : pg_select(pg->conn,
+                                    "select pg_wal_lsn_diff(case when pg_is_in_recovery() then "
+                                    "pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end, '0/0')");
 
         for (uint8_t i = 0; now != NULL && i < DATA_NODES_MAX; i++)
                 if (nodes >> i & 1)
                         pg->sync_start_lsn[i] = pg_get_number(now, 0, 0);
-        PQclear(now);
         return nodes == 0 || now != NULL;
 }
 
@@ -256,7 +250,7 @@ void pg_inspect_replicas(struct data_context *d)
                 "floor(extract(epoch from coalesce(replay_lag, interval '0'))) "
                 "from pg_stat_replication where application_name like 'haven-%'";
         struct pg_engine *pg = pg_get_engine(d);
-        PGresult *rows = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *rows = pg_select(pg->conn, sql);
         uint64_t listed = pg_sync_names_parse(d, pg->state.sync_names);
         bool read = rows != NULL;
 
@@ -293,7 +287,6 @@ void pg_inspect_replicas(struct data_context *d)
                 if (node != DATA_NO_NODE && node != d->settings.self)
                         update_replica_state(d, rows, i, node);
         }
-        PQclear(rows);
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (d->settings.node[i].name[0] != '\0' && i != d->settings.self)
                         /* Nodes without a WAL sender are reported as DATA_STREAM_DISCONNECTED. */
@@ -367,12 +360,9 @@ static bool set_sync_slots(struct data_context *d, uint64_t nodes, bool changing
             (!changing && data_now_ms() < pg->sync_slots_due))
                 return true;
         format_sync_slots(d, nodes, slots, sizeof(slots));
-        PGresult *shown = changing ? NULL
-                                   : pg_query(pg->conn, DATA_TIMEOUT_MS, "show " PG_SYNC_SLOTS_PARAMETER, 0,
-                                              NULL, NULL);
+        auto_pqclear PGresult *shown = changing ? NULL : pg_select(pg->conn, "show " PG_SYNC_SLOTS_PARAMETER);
         bool differs = changing || (shown != NULL && strcmp(pg_get_string(shown, 0, 0), slots) != 0);
 
-        PQclear(shown);
         pg->sync_slots_due = data_now_ms() + SYNC_SLOTS_CHECK_MS;
         return !differs || pg_set_parameter(d, PG_SYNC_SLOTS_PARAMETER, slots);
 }

@@ -40,7 +40,7 @@ static PGresult *list_slots(PGconn *conn)
                 "where not temporary and not (slot_type = 'physical' and slot_name like 'haven\\_%') "
                 "and slot_name !~ '^pg_[0-9]+_sync_' order by 1";
 
-        return pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        return pg_select(conn, sql);
 }
 
 static PGresult *list_primary_slots(struct data_context *d)
@@ -56,11 +56,6 @@ static PGresult *list_primary_slots(struct data_context *d)
         pg_set_interrupt_fd(-1);
         PQfinish(conn);
         return slots;
-}
-
-static bool is_column_true(const PGresult *slots, int row, int column)
-{
-        return pg_get_string(slots, row, column)[0] == 't';
 }
 
 static bool has_wal_status(const PGresult *slots, int row, const char *status)
@@ -108,8 +103,7 @@ static void set_slot_marker(const struct data_context *d, const char *slot, cons
 
 static bool can_copy_slot(const PGresult *there, int row)
 {
-        return row != -1 && is_column_true(there, row, COLUMN_PHYSICAL) &&
-               !has_wal_status(there, row, "lost");
+        return row != -1 && pg_get_bool(there, row, COLUMN_PHYSICAL) && !has_wal_status(there, row, "lost");
 }
 
 /* Returns true if the local copy of a slot must be dropped and created again, because advancing it is not
@@ -119,7 +113,7 @@ static bool must_recreate_slot(const PGresult *here, int i, const PGresult *ther
 {
         return has_wal_status(here, i, "lost") ||
                PQgetisnull(here, i, COLUMN_RESTART_LSN) != PQgetisnull(there, k, COLUMN_RESTART_LSN) ||
-               (is_column_true(here, i, COLUMN_HAS_XMIN) && is_column_true(there, k, COLUMN_ACTIVE));
+               (pg_get_bool(here, i, COLUMN_HAS_XMIN) && pg_get_bool(there, k, COLUMN_ACTIVE));
 }
 
 static void create_slot_copy(struct data_context *d, const PGresult *there, int k)
@@ -140,7 +134,7 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
         bool is_copy = has_slot_marker(d, name, SLOT_COPY_MARKER_FILE);
         int k = find_slot_row(there, name);
 
-        if (!is_column_true(here, i, COLUMN_PHYSICAL) ||
+        if (!pg_get_bool(here, i, COLUMN_PHYSICAL) ||
             (!is_copy && !has_slot_marker(d, name, SLOT_ORIGINAL_MARKER_FILE)))
                 return;
         if (!can_copy_slot(there, k)) {
@@ -163,7 +157,7 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
 static void update_slot_copies(struct data_context *d, const PGresult *here, const PGresult *there)
 {
         for (int i = 0; i < PQntuples(here); i++)
-                if (!is_column_true(here, i, COLUMN_ACTIVE))
+                if (!pg_get_bool(here, i, COLUMN_ACTIVE))
                         update_slot_copy(d, here, i, there);
         for (int k = 0; k < PQntuples(there) && !d->desired.alone; k++)
                 if (can_copy_slot(there, k) &&
@@ -178,13 +172,13 @@ static const char *find_stale_reason(const struct data_context *d, const PGresul
         const char *name = pg_get_string(here, i, COLUMN_NAME);
 
         if (pg_get_engine(d)->state.in_recovery &&
-            (has_slot_marker(d, name, SLOT_COPY_MARKER_FILE) || is_column_true(here, i, COLUMN_SYNCED)))
+            (has_slot_marker(d, name, SLOT_COPY_MARKER_FILE) || pg_get_bool(here, i, COLUMN_SYNCED)))
                 return NULL;
         if (has_wal_status(here, i, "lost"))
                 return "invalidated";
         if (has_wal_status(here, i, "unreserved"))
                 return "exceeds max_slot_wal_keep_size";
-        if (is_column_true(here, i, COLUMN_ACTIVE))
+        if (pg_get_bool(here, i, COLUMN_ACTIVE))
                 return NULL;
         if (compared && has_slot_marker(d, name, SLOT_ORIGINAL_MARKER_FILE))
                 return "left on this former primary";
@@ -213,9 +207,9 @@ static void report_stale_slots(struct data_context *d, const PGresult *here, boo
 
 static const char *describe_slot_type(const PGresult *slots, int row)
 {
-        if (is_column_true(slots, row, COLUMN_PHYSICAL))
+        if (pg_get_bool(slots, row, COLUMN_PHYSICAL))
                 return "physical";
-        if (is_column_true(slots, row, COLUMN_FAILOVER))
+        if (pg_get_bool(slots, row, COLUMN_FAILOVER))
                 return "logical, not synchronized yet";
         return "logical";
 }
@@ -227,11 +221,11 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
 
         for (int k = 0; k < PQntuples(there); k++) {
                 const char *name = pg_get_string(there, k, COLUMN_NAME);
-                bool is_physical = is_column_true(there, k, COLUMN_PHYSICAL);
+                bool is_physical = pg_get_bool(there, k, COLUMN_PHYSICAL);
                 int i = find_slot_row(here, name);
 
                 if (has_wal_status(there, k, "lost") ||
-                    (i != -1 && is_column_true(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED) &&
+                    (i != -1 && pg_get_bool(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED) &&
                      (is_physical || !has_wal_status(here, i, "lost"))))
                         continue;
                 text_format(text, sizeof(text), "%s (%s)", name, describe_slot_type(there, k));
@@ -248,24 +242,22 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
 
 static void sync_slots_with_primary(struct data_context *d, const PGresult *before)
 {
-        PGresult *there = list_primary_slots(d);
+        auto_pqclear PGresult *there = list_primary_slots(d);
 
         if (there == NULL)
                 return;
         update_slot_copies(d, before, there);
-        PGresult *here = list_slots(pg_get_engine(d)->conn);
+        auto_pqclear PGresult *here = list_slots(pg_get_engine(d)->conn);
         if (here != NULL) {
                 report_stale_slots(d, here, true);
                 report_missing_slots(d, here, there);
         }
-        PQclear(here);
-        PQclear(there);
 }
 
 void pg_user_slots_maintain(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        PGresult *here = list_slots(pg->conn);
+        auto_pqclear PGresult *here = list_slots(pg->conn);
 
         if (here == NULL)
                 return;
@@ -274,10 +266,10 @@ void pg_user_slots_maintain(struct data_context *d)
                         set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), SLOT_ORIGINAL_MARKER_FILE);
                 /* A consumer reads from this slot on the replica, so haven must not treat the slot as its own
                  * copy. */
-                else if (is_column_true(here, i, COLUMN_ACTIVE))
+                else if (pg_get_bool(here, i, COLUMN_ACTIVE))
                         set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), NULL);
         pg_lost_slots_report(d);
-        if (!pg->state.streaming || !pg_has_primary(d)) {
+        if (!pg->state.streaming || !data_should_replicate_from_peer(d)) {
                 report_stale_slots(d, here, false);
                 pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
                 pg->slots_due = 0;
@@ -285,5 +277,4 @@ void pg_user_slots_maintain(struct data_context *d)
                 pg->slots_due = data_now_ms() + COMPARE_INTERVAL_MS;
                 sync_slots_with_primary(d, here);
         }
-        PQclear(here);
 }

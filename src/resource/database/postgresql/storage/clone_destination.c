@@ -226,7 +226,7 @@ static bool has_enough_space(struct data_context *d, const char *disk, const str
 
 struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *d, size_t *ret_count)
 {
-        PGresult *rows = query_tablespaces(d);
+        auto_pqclear PGresult *rows = query_tablespaces(d);
 
         pg_get_engine(d)->space_shortage_count = 0;
         if (rows == NULL)
@@ -242,7 +242,6 @@ struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *
                         is_possible = prepare_tablespace(d, rows, i, &all[count++]);
                 else
                         all[0].bytes += pg_get_number(rows, i, COLUMN_BYTES);
-        PQclear(rows);
         bool fits = true;
         for (size_t i = 0; is_possible && i < count; i++)
                 fits &= has_enough_space(d, all[i].disk, all, count);

@@ -31,13 +31,11 @@ static const char *oid_from_directory(const char *directory)
 static PGconn *connect_by_oid(struct data_context *d, const char *oid)
 {
         char why[DATA_TEXT_SIZE];
-        PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
-                               "select datname from pg_database where oid = $1::oid", 1, &oid, NULL);
-        PGconn *conn =
-                PQntuples(r) == 1 ? pg_connect_local(d, pg_get_string(r, 0, 0), why, sizeof(why)) : NULL;
+        auto_pqclear PGresult *r =
+                pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
+                         "select datname from pg_database where oid = $1::oid", 1, &oid, NULL);
 
-        PQclear(r);
-        return conn;
+        return PQntuples(r) == 1 ? pg_connect_local(d, pg_get_string(r, 0, 0), why, sizeof(why)) : NULL;
 }
 
 /* Adds the names of the UNLOGGED tables with the given file numbers to s->names. The database's other
@@ -50,7 +48,7 @@ static void add_table_names(struct unlogged_scan *s, const char *directory, cons
                 "from pg_class where relpersistence = 'u' and relkind in ('r', 'S') "
                 "order by relkind = 'S', 2";
         PGconn *conn = connect_by_oid(s->d, oid_from_directory(directory));
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        auto_pqclear PGresult *r = pg_select(conn, sql);
         char unknown[64];
 
         if (r == NULL) {
@@ -65,7 +63,6 @@ static void add_table_names(struct unlogged_scan *s, const char *directory, cons
                         if (numbers[k] == number)
                                 pg_name_list_add(&s->names, pg_get_string(r, i, 1));
         }
-        PQclear(r);
         PQfinish(conn);
 }
 
@@ -142,10 +139,9 @@ void pg_unlogged_reindex(struct data_context *d, bool search)
 
         while (u->reindex_conn != NULL &&
                (PQconsumeInput(u->reindex_conn) != 1 || !PQisBusy(u->reindex_conn))) {
-                PGresult *r = PQgetResult(u->reindex_conn);
+                auto_pqclear PGresult *r = PQgetResult(u->reindex_conn);
                 bool ended = r == NULL, failed = !ended && PQresultStatus(r) != PGRES_COMMAND_OK;
 
-                PQclear(r);
                 if (failed) {
                         pg_copy_error_message(u->reindex_conn, why, sizeof(why));
                         pg_set_warning(

@@ -352,18 +352,17 @@ static void start_archive_command(struct data_context *d)
 {
         static char command[8192];
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
-        PGresult *r = pg_query(
-                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
+        auto_pqclear PGresult *r = pg_select(
+                pg_get_engine(d)->conn,
                 "select current_setting('archive_command'), current_setting('archive_mode') = 'off' or "
-                "coalesce(current_setting('archive_library', true), '') <> ''",
-                0, NULL, NULL);
+                "coalesce(current_setting('archive_library', true), '') <> ''");
         char *argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char[]){"cd \"$0\" && exec /bin/sh -c \"$1\""},
                         d->settings.data,    command,        NULL};
         int error = 0;
 
         pg_archive_expand_command(pg_get_string(r, 0, 0), a->name, command, sizeof(command));
         a->due = data_now_ms() + ARCHIVE_RETRY_MS;
-        if (r != NULL && (command[0] == '\0' || pg_get_string(r, 0, 1)[0] == 't'))
+        if (r != NULL && (command[0] == '\0' || pg_get_bool(r, 0, 1)))
                 handle_missing_archive_command(d);
         else if (r != NULL)
                 error = strlen(command) == sizeof(command) - 1
@@ -374,7 +373,6 @@ static void start_archive_command(struct data_context *d)
         a->started_at = data_now_ms();
         if (d->side_job.pid != 0)
                 a->due = 0;
-        PQclear(r);
 }
 
 /* Archives the next WAL file in UNARCHIVED_WAL_DIR, and updates the warning about unarchived files. A file
@@ -412,18 +410,16 @@ static void archive_next_spooled_file(struct data_context *d, unsigned int outsi
  * waiting. */
 static void warn_if_archiver_failing(struct data_context *d)
 {
-        PGresult *r = pg_query(
-                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
+        auto_pqclear PGresult *r = pg_select(
+                pg_get_engine(d)->conn,
                 "select last_failed_wal from pg_stat_archiver where current_setting('archive_mode') <> 'off' "
-                "and last_failed_time > coalesce(last_archived_time, '-infinity')",
-                0, NULL, NULL);
+                "and last_failed_time > coalesce(last_archived_time, '-infinity')");
 
         if (PQntuples(r) == 1 && has_archive_status(d, pg_get_string(r, 0, 0), READY_SUFFIX))
                 pg_set_warning(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s for the error",
                                pg_get_string(r, 0, 0), pg_get_engine(d)->install.log);
         else if (r != NULL)
                 pg_clear_warning(d, PG_WARN_ARCHIVE);
-        PQclear(r);
 }
 
 /* Warns of a possible gap in the archive while the former primary is down. Nothing on this node shows how far
@@ -449,7 +445,7 @@ void pg_archive_maintain(struct data_context *d, bool thorough)
         char outside[PG_PATH_SIZE], path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
         bool leaving = pg->needs_clone || pg->diverged || pg->installing_copy;
 
-        if (pg->state.streaming && pg_has_primary(d))
+        if (pg->state.streaming && data_should_replicate_from_peer(d))
                 pg->archive.former_primary = UINT64_C(1) << d->desired.owner;
         if (pg->state.in_recovery)
                 pg->archive.gap_warning_due = data_now_ms() + FORMER_PRIMARY_GRACE_MS;
