@@ -120,8 +120,8 @@ static bool begin_account_changes(struct account_repair_context *p)
 
         if (p->changed)
                 return true;
-        if (!maria_query_string(m, "select count(*) from mysql.global_priv", count, sizeof(count)) ||
-            !maria_query_string(m, "select " MARIA_RECOVERY_ID_SQL, m->recovery_id, sizeof(m->recovery_id)))
+        if (!maria_query_string(m, count, sizeof(count), "select count(*) from mysql.global_priv") ||
+            !maria_query_string(m, m->recovery_id, sizeof(m->recovery_id), "select " MARIA_RECOVERY_ID_SQL))
                 return false;
         p->changed = strcmp(count, "0") != 0;
         if (!p->changed)
@@ -219,16 +219,6 @@ static bool restore_own_account(struct account_repair_context *p)
                 maria_execute(m, "grant all privileges on *.* to '%s'@'localhost' with grant option", user));
 }
 
-static bool is_user_lock_held(struct maria_engine *m, const char *prefix, const char *node)
-{
-        MYSQL_RES *result = maria_query(m, "select is_used_lock('%s%s')", prefix, node);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool locked = row != NULL && row[0] != NULL;
-
-        mysql_free_result(result);
-        return locked;
-}
-
 static bool needs_wildcard_host(struct data_context *d, MYSQL_RES *existing)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -243,7 +233,7 @@ static bool needs_wildcard_host(struct data_context *d, MYSQL_RES *existing)
                 return d->desired.owner == DATA_NO_NODE || !m->peer[d->desired.owner].hosts_restricted;
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (i != d->settings.self && d->settings.node[i].name[0] != '\0' &&
-                    !is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, d->settings.node[i].name))
+                    !maria_is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, d->settings.node[i].name))
                         return true;
         return false;
 }
@@ -284,8 +274,8 @@ bool maria_accounts_create(struct data_context *d)
         bool created;
 
         m->accounts.next_check = data_now_ms() + CHECK_INTERVAL_MS;
-        return maria_query_string(m, "select " MARIA_RECOVERY_ID_SQL, m->recovery_id,
-                                  sizeof(m->recovery_id)) &&
+        return maria_query_string(m, m->recovery_id, sizeof(m->recovery_id),
+                                  "select " MARIA_RECOVERY_ID_SQL) &&
                reconcile_accounts(d, false, &created);
 }
 
@@ -299,9 +289,9 @@ bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
         const char *name = d->settings.node[node].name;
         bool created;
 
-        if (is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, name))
+        if (maria_is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, name))
                 return true;
-        if (is_user_lock_held(m, MARIA_CLONE_REQUEST_LOCK_PREFIX, name))
+        if (maria_is_user_lock_held(m, MARIA_CLONE_REQUEST_LOCK_PREFIX, name))
                 return reconcile_accounts(d, true, &created);
         if (m->sql != NULL)
                 text_format(m->sql_error, sizeof(m->sql_error), "%s has disconnected", name);
@@ -334,18 +324,16 @@ static bool repair_accounts_now(struct data_context *d)
 static bool is_any_node_not_polling(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char question[256], id[24];
 
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
                 if (i == d->settings.self || d->settings.node[i].name[0] == '\0' ||
                     (!m->state.is_primary && i != d->desired.owner))
                         continue;
-                text_format(
-                        question, sizeof(question),
-                        "select id from information_schema.processlist where user = '" MARIA_ASYNC_USER_PREFIX
-                        "%s' and command not like 'Binlog%%' and time < 5",
-                        d->settings.node[i].name);
-                if (!maria_query_string(m, question, id, sizeof(id)))
+                if (!maria_query_has_row(
+                            m,
+                            "select id from information_schema.processlist where user = '" MARIA_ASYNC_USER_PREFIX
+                            "%s' and command not like 'Binlog%%' and time < 5",
+                            d->settings.node[i].name))
                         return true;
         }
         return false;
@@ -362,9 +350,8 @@ static void unblock_hosts_if_needed(struct data_context *d)
         if (m->config.skip_name_resolve || data_now_ms() < m->accounts.unblock_next ||
             !is_any_node_not_polling(d) ||
             !maria_query_string(
-                    m,
-                    "select variable_value from information_schema.global_status where variable_name = 'aborted_connects'",
-                    aborted, sizeof(aborted)) ||
+                    m, aborted, sizeof(aborted),
+                    "select variable_value from information_schema.global_status where variable_name = 'aborted_connects'") ||
             strcmp(aborted, m->accounts.aborted_connects) == 0)
                 return;
         text_copy(m->accounts.aborted_connects, sizeof(m->accounts.aborted_connects), aborted);
@@ -465,8 +452,8 @@ void maria_accounts_exclude_from_audit(struct data_context *d)
                     " and (user like '" MARIA_ASYNC_USER_PREFIX "%%' or (user = '%s'"
                     " and user not in (select user from mysql.global_priv where host <> 'localhost')))",
                     d->settings.user);
-        if (maria_query_string(m, logs_queries, names, sizeof(names)) &&
-            maria_query_string(m, question, names, sizeof(names)) && names[0] != '\0' &&
+        if (maria_query_has_row(m, "%s", logs_queries) &&
+            maria_query_string(m, names, sizeof(names), "%s", question) && names[0] != '\0' &&
             maria_quote(names, '\'', quoted, sizeof(quoted)) &&
             maria_execute(
                     m,

@@ -15,7 +15,7 @@ void maria_count_disk_full_threads(struct data_context *d)
         m->disk_was_full = m->disk_was_full || d->previous.full;
         if (!m->disk_was_full)
                 return;
-        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.disk_full_sql);
+        auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.disk_full_sql);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         bool has_space = !data_disk_is_nearly_full(d->settings.data, NULL, false);
         if (row != NULL && row[0] != NULL) {
@@ -25,7 +25,6 @@ void maria_count_disk_full_threads(struct data_context *d)
                 m->disk_was_full = !has_space || m->pid_that_lacked_space == m->state.pid;
         }
         m->state.stuck_after_disk_full = has_space && m->pid_that_lacked_space == m->state.pid;
-        mysql_free_result(result);
 }
 
 /* A starting server waits for disk space before it accepts connections, so it cannot be asked whether it is

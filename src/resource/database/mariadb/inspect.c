@@ -103,7 +103,7 @@ bool maria_query_variables(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct maria_server_state *now = &m->state;
-        MYSQL_RES *result = maria_query(
+        auto_free_result MYSQL_RES *result = maria_query(
                 m,
                 "select @@global.read_only as read_only, @@global.server_id as number,"
                 " @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied,"
@@ -134,14 +134,13 @@ bool maria_query_variables(struct data_context *d)
                 now->current_pos = now->binlog_pos;
                 gtid_set_merge(&now->current_pos, &now->slave_pos);
         }
-        mysql_free_result(result);
         return row != NULL;
 }
 
 static bool query_semisync_status(struct maria_engine *m)
 {
         struct maria_server_state *now = &m->state;
-        MYSQL_RES *result =
+        auto_free_result MYSQL_RES *result =
                 maria_query(m, "show global status like 'Rpl_semi_sync_%s_%%'", maria_flavor.source);
 
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
@@ -161,7 +160,6 @@ static bool query_semisync_status(struct maria_engine *m)
                 else if (strcmp(name, "no_tx") == 0)
                         now->unacked_commits = value;
         }
-        mysql_free_result(result);
         return result != NULL;
 }
 
@@ -181,7 +179,7 @@ static void record_connection_id(struct maria_peer *p, uint64_t id)
 static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.replicas_sql);
+        auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.replicas_sql);
         uint32_t dump_threads = 0;
         uint8_t node;
 
@@ -209,19 +207,13 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
                         m->state.async_nodes |= UINT64_C(1) << node;
                 }
         }
-        mysql_free_result(result);
         m->state.has_external_semisync =
                 m->state.semisync_clients > *ret_confirm_threads && dump_threads > *ret_confirm_threads;
         for (node = 0; result != NULL && maria_flavor.serve_copies != NULL && node < DATA_NODES_MAX; node++) {
                 if (d->settings.node[node].name[0] == '\0' || node == d->settings.self)
                         continue;
-                MYSQL_RES *asks =
-                        maria_query(m, "select is_used_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX "%s')",
-                                    d->settings.node[node].name);
-                MYSQL_ROW row = asks == NULL ? NULL : mysql_fetch_row(asks);
-                if (row != NULL && row[0] != NULL)
+                if (maria_is_user_lock_held(m, MARIA_CLONE_REQUEST_LOCK_PREFIX, d->settings.node[node].name))
                         m->state.clone_requests |= UINT64_C(1) << node;
-                mysql_free_result(asks);
         }
         return result != NULL;
 }
@@ -279,12 +271,11 @@ static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_sl
 bool maria_query_replication(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *result = maria_query(m, "show slave status");
+        auto_free_result MYSQL_RES *result = maria_query(m, "show slave status");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
         if (row != NULL)
                 parse_slave_status(result, row, &m->state.slave);
-        mysql_free_result(result);
         return result != NULL;
 }
 
@@ -304,12 +295,10 @@ static uint64_t get_sync_replica_mask(const struct maria_server_state *now, uint
 bool maria_record_sync_start(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos");
+        auto_free_result MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool known = row != NULL && row[0] != NULL && gtid_set_parse(row[0], &m->sync_start_position);
 
-        mysql_free_result(result);
-        return known;
+        return row != NULL && row[0] != NULL && gtid_set_parse(row[0], &m->sync_start_position);
 }
 
 bool maria_has_reached_sync_start(const struct data_context *d, uint8_t node)
@@ -567,7 +556,7 @@ void maria_inspect(struct data_context *d)
                         "%s is in use by a server in another PID namespace, such as a container; stop that server",
                         d->settings.data);
         } else {
-                maria_disconnect(m);
+                maria_close(&m->sql);
                 m->prepared_pid = 0;
                 inspect_stopped_server(d);
                 d->observed.position = gtid_set_sequence_sum(&m->on_disk_position);

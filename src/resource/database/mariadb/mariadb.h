@@ -331,7 +331,8 @@ bool maria_connect(struct data_context *d);
 /* Opens an additional connection to the local server. Returns NULL and sets `sql_error` and `sql_code` on
  * failure. */
 MYSQL *maria_open_connection(struct data_context *d);
-void maria_disconnect(struct maria_engine *m);
+/* Closes `*sql` unless it is NULL, and sets it to NULL. */
+void maria_close(MYSQL **sql);
 /* Keeps a second connection (`spare_conn`) open while the server is the primary, and closes it otherwise.
  * Called by maria_inspect(). */
 void maria_maintain_spare_connection(struct data_context *d);
@@ -354,11 +355,24 @@ MYSQL_RES *maria_query_unbuffered(struct maria_engine *m, const char *format, ..
 bool maria_finish_unbuffered(struct maria_engine *m, MYSQL_RES *result);
 /* Runs a query and copies the first column of the first row to `ret_text`; SQL NULL becomes "". Returns false
  * if there is no row. */
-bool maria_query_string(struct maria_engine *m, const char *question, char *ret_text, size_t size);
+bool maria_query_string(struct maria_engine *m, char *ret_text, size_t size, const char *format, ...)
+        __attribute__((format(printf, 4, 5)));
+/* Returns true if the query succeeds and has a row. */
+bool maria_query_has_row(struct maria_engine *m, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+/* Returns true if a session holds the user lock whose name is `prefix` followed by `node`. */
+bool maria_is_user_lock_held(struct maria_engine *m, const char *prefix, const char *node);
 /* Quotes a string (') or an identifier (`). Returns false if the result does not fit. */
 bool maria_quote(const char *name, char quote, char *to, size_t size);
 /* Returns a column of the row by name, or "" if the column is NULL or does not exist. */
 const char *maria_column_value(MYSQL_RES *result, MYSQL_ROW row, const char *name);
+
+/* Frees the result of maria_query() when its variable goes out of scope, as in base/cleanup.h. */
+#define auto_free_result __attribute__((cleanup(maria_cleanup_result)))
+static inline void maria_cleanup_result(MYSQL_RES **result)
+{
+        mysql_free_result(*result);
+}
 
 /* Implements data_engine.inspect() (inspect.c). */
 void maria_inspect(struct data_context *d);

@@ -51,7 +51,7 @@ bool maria_clear_replication_filters(struct maria_engine *m)
 static void open_memory_tables(struct maria_engine *m)
 {
         char schema[2 * NAME_LEN], table[2 * NAME_LEN];
-        MYSQL_RES *result = maria_query(
+        auto_free_result MYSQL_RES *result = maria_query(
                 m, "select table_schema, table_name from information_schema.tables where engine = 'MEMORY'"
                    " and table_schema <> 'information_schema'");
 
@@ -59,7 +59,6 @@ static void open_memory_tables(struct maria_engine *m)
                 if (maria_quote(row[0], '`', schema, sizeof(schema)) &&
                     maria_quote(row[1], '`', table, sizeof(table)))
                         maria_execute(m, "select 1 from %s.%s limit 1", schema, table);
-        mysql_free_result(result);
 }
 
 /* Restores the variables that haven requires, because SET GLOBAL or an init_file can undo what the command

@@ -75,12 +75,11 @@ static bool may_have_unacked_commits(const struct maria_engine *m)
 
 static char current_role_letter(struct maria_engine *m)
 {
-        MYSQL_RES *result =
+        auto_free_result MYSQL_RES *result =
                 !may_have_unacked_commits(m) ? maria_query(m, "select @@global.sync_relay_log = 1") : NULL;
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         char role = row != NULL && row[0] != NULL && row[0][0] == '1' ? 's' : 'f';
 
-        mysql_free_result(result);
         return may_have_unacked_commits(m) ? 'l' : role;
 }
 

@@ -77,10 +77,9 @@ void maria_events_enable(struct data_context *d)
 
         if (!m->config.event_scheduler)
                 return;
-        MYSQL_RES *result =
+        auto_free_result MYSQL_RES *result =
                 maria_query(m, "select db, name, definer from mysql.event where status <> 'DISABLED'");
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 maria_event_enable(d, row);
-        mysql_free_result(result);
         maria_events_start_scheduler(d);
 }

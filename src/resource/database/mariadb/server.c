@@ -210,7 +210,7 @@ void maria_kill_server(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        maria_disconnect(m);
+        maria_close(&m->sql);
         m->transition_start = 0;
         if (m->state.pid > 0)
                 kill(m->state.pid, SIGKILL);
@@ -235,7 +235,7 @@ enum data_step_result maria_stop_server(struct data_context *d)
                 maria_kill_server(d);
                 return DATA_STEP_PENDING;
         } else if (signaled_pid != m->state.pid) {
-                maria_disconnect(m);
+                maria_close(&m->sql);
                 if (kill(m->state.pid, SIGTERM) == -1) {
                         data_set_status(d, "cannot stop the server (process %d): %s", (int)m->state.pid,
                                         strerror(errno));
@@ -253,11 +253,9 @@ enum data_step_result maria_stop_server(struct data_context *d)
 static void wait_briefly_for_thread_exit(struct maria_engine *m, const char *id)
 {
         uint64_t until = data_now_ms() + IO_THREAD_EXIT_MS;
-        char question[96], row[8];
 
-        text_format(question, sizeof(question), "select 1 from information_schema.processlist where id = %s",
-                    id);
-        while (data_now_ms() < until && maria_query_string(m, question, row, sizeof(row)))
+        while (data_now_ms() < until &&
+               maria_query_has_row(m, "select 1 from information_schema.processlist where id = %s", id))
                 usleep(2000);
 }
 
@@ -265,13 +263,12 @@ static void wait_briefly_for_thread_exit(struct maria_engine *m, const char *id)
  * interrupts that wait only if it has already begun, so the thread is killed first and given time to get there. */
 bool maria_stop_io_thread(struct maria_engine *m)
 {
-        MYSQL_RES *result =
+        auto_free_result MYSQL_RES *result =
                 maria_query(m, "select id from information_schema.processlist where command = 'Slave_IO'");
 
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 if (maria_execute(m, "kill connection %s", row[0]))
                         wait_briefly_for_thread_exit(m, row[0]);
-        mysql_free_result(result);
         return maria_execute(m, "stop %s io_thread", maria_flavor.replica);
 }
 
@@ -339,13 +336,11 @@ unsigned maria_end_client_sessions(struct data_context *d)
 
 bool maria_has_commits_awaiting_ack(struct maria_engine *m)
 {
-        MYSQL_RES *result = maria_query(m, "show global status like 'Rpl_semi_sync_%s_wait_sessions'",
-                                        maria_flavor.source);
+        auto_free_result MYSQL_RES *result = maria_query(
+                m, "show global status like 'Rpl_semi_sync_%s_wait_sessions'", maria_flavor.source);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool waits = row == NULL || strcmp(row[1], "0") != 0;
 
-        mysql_free_result(result);
-        return waits;
+        return row == NULL || strcmp(row[1], "0") != 0;
 }
 
 /* Kills the client sessions that are waiting for the global read lock to be released. Returns true if there

@@ -99,9 +99,8 @@ static bool is_replication_waiting_for_lock(struct maria_engine *m)
                 " join information_schema.processlist wp on wp.id = w.trx_mysql_thread_id"
                 " join information_schema.processlist hp on hp.id = h.trx_mysql_thread_id"
                 " where wp.user = 'system user' and hp.user <> 'system user' limit 1";
-        char row[8];
 
-        return maria_query_string(m, question, row, sizeof(row));
+        return maria_query_has_row(m, "%s", question);
 }
 
 /* Without a plugin, MariaDB does not show which session holds a metadata lock, so all clients are

@@ -11,11 +11,11 @@
 #define QUERY_SIZE_MAX               4096
 #define SPARE_CONN_CHECK_INTERVAL_MS 10000
 
-void maria_disconnect(struct maria_engine *m)
+void maria_close(MYSQL **sql)
 {
-        if (m->sql != NULL)
-                mysql_close(m->sql);
-        m->sql = NULL;
+        if (*sql != NULL)
+                mysql_close(*sql);
+        *sql = NULL;
 }
 
 static void record_error(struct maria_engine *m, MYSQL *sql)
@@ -56,7 +56,7 @@ bool maria_connect(struct data_context *d)
 
         if (m->sql != NULL && mysql_ping(m->sql) == 0)
                 return true;
-        maria_disconnect(m);
+        maria_close(&m->sql);
         m->sql = maria_open_connection(d);
         if (m->sql == NULL && (m->sql_code < CR_MIN_ERROR || m->sql_code > CR_MAX_ERROR)) {
                 m->sql = m->spare_conn;
@@ -74,9 +74,7 @@ void maria_maintain_spare_connection(struct data_context *d)
         uint64_t now = data_now_ms();
 
         if (d->observed.role != DATA_ROLE_PRIMARY) {
-                if (m->spare_conn != NULL)
-                        mysql_close(m->spare_conn);
-                m->spare_conn = NULL;
+                maria_close(&m->spare_conn);
                 /* Do not open the spare connection directly after a promotion, so that the first clients can
                  * connect sooner. */
                 m->next_spare_check = now + DATA_TIMEOUT_MS;
@@ -87,10 +85,8 @@ void maria_maintain_spare_connection(struct data_context *d)
         m->next_spare_check = now + SPARE_CONN_CHECK_INTERVAL_MS;
         if (m->spare_conn == NULL)
                 m->spare_conn = maria_open_connection(d);
-        if (m->spare_conn != NULL && mysql_query(m->spare_conn, "set session wait_timeout = 86400") != 0) {
-                mysql_close(m->spare_conn);
-                m->spare_conn = NULL;
-        }
+        if (m->spare_conn != NULL && mysql_query(m->spare_conn, "set session wait_timeout = 86400") != 0)
+                maria_close(&m->spare_conn);
 }
 
 bool maria_lock_writes(struct data_context *d)
@@ -111,9 +107,7 @@ bool maria_lock_writes(struct data_context *d)
 
 void maria_close_lock_connection(struct maria_engine *m)
 {
-        if (m->lock_conn != NULL)
-                mysql_close(m->lock_conn);
-        m->lock_conn = NULL;
+        maria_close(&m->lock_conn);
         m->unlock_started_at = 0;
         m->writes_paused = false;
 }
@@ -135,7 +129,7 @@ send_statement(struct maria_engine *m, const char *format, va_list args)
         /* Disconnect after a client error, because a late response would be mistaken for that of the next
          * query. */
         if (m->sql_code >= CR_MIN_ERROR && m->sql_code <= CR_MAX_ERROR)
-                maria_disconnect(m);
+                maria_close(&m->sql);
         return false;
 }
 
@@ -151,18 +145,26 @@ bool maria_execute(struct maria_engine *m, const char *format, ...)
         return done;
 }
 
+static MYSQL_RES *__attribute__((format(printf, 2, 0)))
+run_query(struct maria_engine *m, const char *format, va_list args)
+{
+        if (!send_statement(m, format, args))
+                return NULL;
+        MYSQL_RES *result = mysql_store_result(m->sql);
+        if (result == NULL) {
+                record_error(m, m->sql);
+                maria_close(&m->sql);
+        }
+        return result;
+}
+
 MYSQL_RES *maria_query(struct maria_engine *m, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        bool done = send_statement(m, format, args);
+        MYSQL_RES *result = run_query(m, format, args);
         va_end(args);
-        MYSQL_RES *result = done ? mysql_store_result(m->sql) : NULL;
-        if (done && result == NULL) {
-                record_error(m, m->sql);
-                maria_disconnect(m);
-        }
         return result;
 }
 
@@ -185,19 +187,39 @@ bool maria_finish_unbuffered(struct maria_engine *m, MYSQL_RES *result)
                 record_error(m, m->sql);
         mysql_free_result(result);
         if (!complete && m->sql_code >= CR_MIN_ERROR && m->sql_code <= CR_MAX_ERROR)
-                maria_disconnect(m);
+                maria_close(&m->sql);
         return complete;
 }
 
-bool maria_query_string(struct maria_engine *m, const char *question, char *ret_text, size_t size)
+bool maria_query_string(struct maria_engine *m, char *ret_text, size_t size, const char *format, ...)
 {
-        MYSQL_RES *result = maria_query(m, "%s", question);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        va_list args;
 
+        va_start(args, format);
+        auto_free_result MYSQL_RES *result = run_query(m, format, args);
+        va_end(args);
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         if (row != NULL)
                 text_copy(ret_text, size, row[0] == NULL ? "" : row[0]);
-        mysql_free_result(result);
         return row != NULL;
+}
+
+bool maria_query_has_row(struct maria_engine *m, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        auto_free_result MYSQL_RES *result = run_query(m, format, args);
+        va_end(args);
+        return result != NULL && mysql_fetch_row(result) != NULL;
+}
+
+bool maria_is_user_lock_held(struct maria_engine *m, const char *prefix, const char *node)
+{
+        auto_free_result MYSQL_RES *result = maria_query(m, "select is_used_lock('%s%s')", prefix, node);
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+
+        return row != NULL && row[0] != NULL;
 }
 
 bool maria_quote(const char *name, char quote, char *to, size_t size)

@@ -128,18 +128,17 @@ static bool allow_account_changes(struct mysqld_engine *y)
 static bool create_account(struct maria_engine *m, const struct account *a, MYSQL_ROW old)
 {
         bool locked = is_sync_account(a->user) && (old == NULL || old[COLUMN_UNLOCKED][0] != '1');
-        char tag[KEY_TAG_SIZE], question[512], seal[80];
+        char tag[KEY_TAG_SIZE], seal[80];
 
-        text_format(question, sizeof(question),
-                    "select " SEAL_SQL " from mysql.user where user = '%s' and host = '%s'",
-                    compute_key_tag(m, tag), a->user, a->host);
         return (old == NULL || execute_for_row(m, "drop user if exists", old, "")) &&
                maria_execute(
                        m,
                        "create user '%s'@'%s' identified with caching_sha2_password by '%s' require ssl password expire never account %s",
                        a->user, a->host, m->password, locked ? "lock" : "unlock") &&
                maria_execute(m, "grant %s on *.* to '%s'@'%s'", a->privileges, a->user, a->host) &&
-               maria_query_string(m, question, seal, sizeof(seal)) &&
+               maria_query_string(m, seal, sizeof(seal),
+                                  "select " SEAL_SQL " from mysql.user where user = '%s' and host = '%s'",
+                                  compute_key_tag(m, tag), a->user, a->host) &&
                maria_execute(m, "alter user '%s'@'%s' comment '%s'", a->user, a->host, seal);
 }
 
@@ -197,10 +196,9 @@ enum data_step_result mysqld_accounts_reconcile(struct data_context *d)
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
         bool was_protected = mysqld_get_engine(d)->super_read_only;
-        MYSQL_RES *existing = read_accounts(d);
+        auto_free_result MYSQL_RES *existing = read_accounts(d);
         enum data_step_result step = existing == NULL ? DATA_STEP_FAILED : correct_one_account(d, existing);
 
-        mysql_free_result(existing);
         if (was_protected && !y->super_read_only && y->base.sql != NULL)
                 y->super_read_only = maria_execute(&y->base, "set global super_read_only = 1");
         return step;
@@ -211,7 +209,7 @@ enum data_step_result mysqld_accounts_reconcile(struct data_context *d)
 static void unblock_hosts_if_needed(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char user[MARIA_USER_SIZE], question[256], id[24];
+        char user[MARIA_USER_SIZE];
 
         if (m->config.skip_name_resolve || data_now_ms() < m->accounts.unblock_next)
                 return;
@@ -220,11 +218,10 @@ static void unblock_hosts_if_needed(struct data_context *d)
                 if (i == d->settings.self || d->settings.node[i].name[0] == '\0' ||
                     (!m->state.is_primary && i != d->desired.owner))
                         continue;
-                text_format(
-                        question, sizeof(question),
-                        "select id from information_schema.processlist where user = '%s' and command not like 'Binlog%%' and time < 5",
-                        maria_account_name(&d->settings, MARIA_ASYNC_USER_PREFIX, i, user));
-                if (!maria_query_string(m, question, id, sizeof(id))) {
+                if (!maria_query_has_row(
+                            m,
+                            "select id from information_schema.processlist where user = '%s' and command not like 'Binlog%%' and time < 5",
+                            maria_account_name(&d->settings, MARIA_ASYNC_USER_PREFIX, i, user))) {
                         maria_execute(m, "set global host_cache_size = @@global.host_cache_size");
                         return;
                 }
@@ -259,7 +256,7 @@ void mysqld_accounts_repair(struct data_context *d)
 bool mysqld_unlock_only_account(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *existing = read_accounts(d);
+        auto_free_result MYSQL_RES *existing = read_accounts(d);
         MYSQL_ROW chosen = NULL;
         bool good = existing != NULL;
 
@@ -275,6 +272,5 @@ bool mysqld_unlock_only_account(struct data_context *d, uint8_t node)
         }
         if (good && chosen != NULL && chosen[COLUMN_UNLOCKED][0] != '1')
                 good = execute_for_row(m, "alter user", chosen, "account unlock");
-        mysql_free_result(existing);
         return good;
 }

@@ -43,13 +43,6 @@ static struct {
         uint64_t primary_seen_at, next_progress;
 } copy;
 
-static void close_connection(void)
-{
-        if (copy.sql != NULL)
-                mysql_close(copy.sql);
-        copy.sql = NULL;
-}
-
 static enum data_step_result start_stage(struct data_context *d, enum stage stage, char *const argv[])
 {
         int r = data_job_start(d, "clone", argv, NULL);
@@ -105,7 +98,7 @@ enum data_step_result mysqld_begin_copy(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char path[MARIA_PATH_SIZE];
 
-        close_connection();
+        maria_close(&copy.sql);
         if (kill_stray_scratch_server(d))
                 return DATA_STEP_PENDING;
         (void)mkdir(maria_private_path(&d->settings, "", path), 0700);
@@ -145,7 +138,7 @@ static enum data_step_result start_scratch_server(struct data_context *d)
 static void end_transfer(struct data_context *d, const char *error)
 {
         text_copy(copy.error, sizeof(copy.error), error);
-        close_connection();
+        maria_close(&copy.sql);
         kill(d->job.pid, SIGKILL);
         copy.stage = STAGE_STOP;
 }
@@ -172,7 +165,7 @@ static void send_clone_statement(struct data_context *d)
         if (mysql_real_connect(copy.sql, NULL, "root", NULL, NULL, 0,
                                maria_private_path(&d->settings, SCRATCH_SOCKET, path), 0) == NULL ||
             mysql_send_query(copy.sql, statement, n) != 0)
-                close_connection();
+                maria_close(&copy.sql);
 }
 
 static void poll_transfer(struct data_context *d)
@@ -261,7 +254,7 @@ static enum data_step_result report_failure(struct data_context *d)
 
         data_set_status(d, "cannot copy the data from %s: %.*s", d->settings.node[d->replacement.source].name,
                         (int)strcspn(why, "\n"), why);
-        close_connection();
+        maria_close(&copy.sql);
         data_job_clear(d);
         bool old_data_is_in_the_way =
                 copy.lacks_space && !d->empty && would_fit_without_old_data(&d->settings);

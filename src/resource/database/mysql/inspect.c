@@ -70,16 +70,14 @@ bool mysqld_query_variables(struct data_context *d)
                 " when @@global.binlog_format <> 'ROW' then 'binlog_format'"
                 " when @@global.replica_exec_mode <> 'STRICT' then 'replica_exec_mode' end as changed";
         struct mysqld_engine *y = mysqld_get_engine(d);
-        MYSQL_RES *result =
+        auto_free_result MYSQL_RES *result =
                 maria_query(&y->base,
                             "select @@global.read_only as read_only, @@global.super_read_only as super,"
                             " @@global.gtid_executed as executed%s",
                             y->base.state.managed ? managed : "");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool good = row != NULL && store_variables(y, result, row);
 
-        mysql_free_result(result);
-        return good;
+        return row != NULL && store_variables(y, result, row);
 }
 
 MYSQL_ROW mysqld_find_default_channel(MYSQL_RES *result)
@@ -162,7 +160,7 @@ bool mysqld_query_replication(struct data_context *d)
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
         struct maria_engine *m = &y->base;
-        MYSQL_RES *result = maria_query(m, "show replica status");
+        auto_free_result MYSQL_RES *result = maria_query(m, "show replica status");
 
         if (result == NULL)
                 return false;
@@ -176,7 +174,6 @@ bool mysqld_query_replication(struct data_context *d)
         bool good = add_gtids(m, &retrieved, text) && add_gtids(m, &y->received, text) &&
                     detect_lost_transactions(d, &retrieved);
         mysqld_gtids_clear(&retrieved);
-        mysql_free_result(result);
         m->state.slave.received = mysqld_position_of(&y->received);
         if (m->state.slave.sql_running)
                 y->relay.readable_pid = m->state.pid;

@@ -6,12 +6,10 @@
 
 static bool add_variable_to_set(struct maria_engine *m, const char *variable, struct mysqld_gtids *s)
 {
-        MYSQL_RES *result = maria_query(m, "select @@global.%s", variable);
+        auto_free_result MYSQL_RES *result = maria_query(m, "select @@global.%s", variable);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool good = row != NULL && row[0] != NULL && mysqld_gtids_add_text(s, row[0]);
 
-        mysql_free_result(result);
-        return good;
+        return row != NULL && row[0] != NULL && mysqld_gtids_add_text(s, row[0]);
 }
 
 /* A commit that began before the primary began to wait does not wait, and may not be in gtid_executed yet. */

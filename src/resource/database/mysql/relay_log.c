@@ -93,7 +93,7 @@ static bool has_applier_run_dry(struct mysqld_engine *y)
         char count[24];
 
         return time_without_progress(y) > APPLIER_IDLE_MS && y->base.state.slave.drained &&
-               maria_query_string(&y->base, busy, count, sizeof(count)) && count[0] == '0';
+               maria_query_string(&y->base, count, sizeof(count), "%s", busy) && count[0] == '0';
 }
 
 static enum data_step_result give_up_relay_log(struct data_context *d, const char *why)

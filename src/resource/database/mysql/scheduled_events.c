@@ -54,7 +54,7 @@ static bool is_scheduler_wanted(struct data_context *d)
 void mysqld_events_enable(struct data_context *d)
 {
         char *disabled = read_disabled_events(&d->settings);
-        MYSQL_RES *result = maria_query(
+        auto_free_result MYSQL_RES *result = maria_query(
                 maria_get_engine(d),
                 "select event_schema, event_name, definer, concat(hex(event_schema), '.', hex(event_name))"
                 " from information_schema.events where status not in ('ENABLED', 'DISABLED')");
@@ -62,7 +62,6 @@ void mysqld_events_enable(struct data_context *d)
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 if (disabled == NULL || !text_list_contains(disabled, row[3]))
                         maria_event_enable(d, row);
-        mysql_free_result(result);
         free(disabled);
         if (is_scheduler_wanted(d) && maria_connect(d))
                 maria_events_start_scheduler(d);

@@ -63,9 +63,8 @@ static bool is_applier_waiting_for_lock(struct maria_engine *m)
                 " union all select 1 from information_schema.innodb_trx join information_schema.processlist on id = trx_mysql_thread_id"
                 " where user <> 'system user' and trx_rows_locked > 0"
                 " and exists (select 1 from information_schema.innodb_trx where trx_state = 'LOCK WAIT') limit 1";
-        char row[8];
 
-        return maria_query_string(m, question, row, sizeof(row));
+        return maria_query_has_row(m, "%s", question);
 }
 
 /* Without the performance schema, MySQL does not show which session holds a lock, so all clients are disconnected. */

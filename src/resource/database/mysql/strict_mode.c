@@ -21,11 +21,8 @@ static struct {
 
 static bool has_session(struct maria_engine *m, const char *condition)
 {
-        char question[256], row[8];
-
-        text_format(question, sizeof(question),
-                    "select 1 from information_schema.processlist where %s limit 1", condition);
-        return maria_query_string(m, question, row, sizeof(row));
+        return maria_query_has_row(m, "select 1 from information_schema.processlist where %s limit 1",
+                                   condition);
 }
 
 /* Returns true if commits cannot complete before a running copy does. */
@@ -47,10 +44,8 @@ static void begin_lockout(struct data_context *d)
                 (typeof(lockout)){.sql = maria_open_connection(d), .server = maria_get_engine(d)->state.pid};
         if (lockout.sql != NULL &&
             (mysql_query(lockout.sql, "set session lock_wait_timeout = 31536000") != 0 ||
-             mysql_send_query(lockout.sql, lock, strlen(lock)) != 0)) {
-                mysql_close(lockout.sql);
-                lockout.sql = NULL;
-        }
+             mysql_send_query(lockout.sql, lock, strlen(lock)) != 0))
+                maria_close(&lockout.sql);
 }
 
 void mysqld_strict_end_lockout_if_done(struct data_context *d)
@@ -66,14 +61,13 @@ void mysqld_strict_end_lockout_if_done(struct data_context *d)
         /* A session that waits for a lock does not notice that its socket is closed. */
         if (lockout.server == m->state.pid && maria_connect(d))
                 maria_execute(m, "kill connection %lu", mysql_thread_id(lockout.sql));
-        mysql_close(lockout.sql);
-        lockout.sql = NULL;
+        maria_close(&lockout.sql);
 }
 
 /* Returns true only if every client is certain to be disconnected. */
 static bool disconnect_all_clients(struct maria_engine *m)
 {
-        MYSQL_RES *result = maria_query(
+        auto_free_result MYSQL_RES *result = maria_query(
                 m,
                 "select id from information_schema.processlist where id not in (connection_id(), %lu)"
                 " and user not like 'haven:%%' and command not like 'Binlog Dump%%' and command <> 'Daemon'",
@@ -82,7 +76,6 @@ static bool disconnect_all_clients(struct maria_engine *m)
 
         for (MYSQL_ROW row; good && (row = mysql_fetch_row(result)) != NULL;)
                 good = maria_execute(m, "kill connection %s", row[0]) || m->sql_code == ERROR_NO_SUCH_THREAD;
-        mysql_free_result(result);
         return good;
 }
 

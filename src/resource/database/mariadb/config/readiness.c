@@ -98,7 +98,7 @@ static void query_binlog_filter(struct maria_engine *m)
         if (maria_flavor.binlog_filter_sql == NULL || r->filter_pid == m->state.pid ||
             (m->state.waiting_commits > 0 && data_now_ms() > m->last_ack_at + RECENT_ACK_MS))
                 return;
-        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.binlog_filter_sql);
+        auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.binlog_filter_sql);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         if (row != NULL) {
                 const char *only = maria_column_value(result, row, "Binlog_Do_DB");
@@ -112,7 +112,6 @@ static void query_binlog_filter(struct maria_engine *m)
                         text_format(r->filter, sizeof(r->filter), "binlog-ignore-db = %s", ignored);
                 text_sanitize(r->filter);
         }
-        mysql_free_result(result);
 }
 
 static void check_server_settings(struct data_context *d)
@@ -120,7 +119,7 @@ static void check_server_settings(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         struct maria_readiness *r = &m->readiness;
         char lacking[MARIA_BIND_ADDRESS_SIZE];
-        MYSQL_RES *result = maria_query(m, "%s", maria_flavor.readiness_sql);
+        auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.readiness_sql);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
         r->next_check = data_now_ms() + CHECK_INTERVAL_MS;
@@ -143,7 +142,6 @@ static void check_server_settings(struct data_context *d)
                 if (maria_flavor.exclude_from_audit != NULL)
                         maria_flavor.exclude_from_audit(d);
         }
-        mysql_free_result(result);
 }
 
 void maria_readiness_check(struct data_context *d)
@@ -194,7 +192,7 @@ void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *
 {
         struct maria_engine *m = maria_get_engine(d);
         const char *self = d->settings.node[d->settings.self].name, *other = d->settings.node[primary].name;
-        MYSQL_RES *ours = maria_query(m, "%s", maria_flavor.settings_sql);
+        auto_free_result MYSQL_RES *ours = maria_query(m, "%s", maria_flavor.settings_sql);
         char text[DATA_TEXT_SIZE] = "";
         size_t n = 0;
 
@@ -217,7 +215,6 @@ void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *
                                          here[0], here[1], self, there[1], other);
                 }
         }
-        mysql_free_result(ours);
         text_copy(m->readiness.mismatch_warning, sizeof(m->readiness.mismatch_warning),
                   n > 0 ? text + strlen("; ") : "");
         m->readiness.compared_at = data_now_ms();

@@ -101,7 +101,8 @@ static bool was_replicated(const struct maria_engine *m, const struct gtid_set *
 static bool query_positions(struct maria_engine *m, struct gtid_set *ret_written,
                             struct gtid_set *ret_applied)
 {
-        MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_slave_pos");
+        auto_free_result MYSQL_RES *result =
+                maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_slave_pos");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         bool good = row != NULL && row[0] != NULL && row[1] != NULL && gtid_set_parse(row[0], ret_written) &&
                     gtid_set_parse(row[1], ret_applied);
@@ -109,7 +110,6 @@ static bool query_positions(struct maria_engine *m, struct gtid_set *ret_written
         if (row != NULL && !good)
                 text_format(m->sql_error, sizeof(m->sql_error), "the server has more than %d GTID domains",
                             GTID_DOMAINS_MAX);
-        mysql_free_result(result);
         return good;
 }
 

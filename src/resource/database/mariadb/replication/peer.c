@@ -46,8 +46,7 @@ bool maria_replicates_from(const struct data_context *d, uint8_t node)
 
 static void disconnect_peer(struct maria_peer *p)
 {
-        if (p->sql != NULL)
-                mysql_close(p->sql);
+        maria_close(&p->sql);
         *p = (struct maria_peer){.next_poll = data_now_ms() + POLL_INTERVAL_MS,
                                  .connection_id = p->connection_id,
                                  .connected_at = p->connected_at};

@@ -130,7 +130,7 @@ static FILE *open_relay_index(struct data_context *d, char path[static BINLOG_PA
         struct maria_engine *m = maria_get_engine(d);
         char name[DATA_PATH_SIZE];
 
-        if (!maria_query_string(m, "select @@global.relay_log_index", name, sizeof(name))) {
+        if (!maria_query_string(m, name, sizeof(name), "select @@global.relay_log_index")) {
                 s->interrupted = true;
                 return NULL;
         }
@@ -210,7 +210,7 @@ static struct relay_search find_unapplied_transaction(struct data_context *d, co
 
         /* Read the applied position again, because the SQL thread may have advanced it since maria_inspect()
          * read it. */
-        if (!maria_query_string(m, "select @@global.gtid_slave_pos", applied, sizeof(applied)))
+        if (!maria_query_string(m, applied, sizeof(applied), "select @@global.gtid_slave_pos"))
                 return (struct relay_search){.interrupted = true};
         gtid_set_parse(applied, &m->state.slave_pos);
         if (m->state.slave.configured)
@@ -228,8 +228,7 @@ static struct relay_search find_unapplied_transaction(struct data_context *d, co
 static bool find_engine_of_failed_table(struct maria_engine *m, char *engine, size_t size)
 {
         const char *at = strstr(m->state.slave.sql_error_text, " event on table ");
-        char name[DATA_TEXT_SIZE], schema[2 * DATA_TEXT_SIZE], table[2 * DATA_TEXT_SIZE],
-                question[5 * DATA_TEXT_SIZE];
+        char name[DATA_TEXT_SIZE], schema[2 * DATA_TEXT_SIZE], table[2 * DATA_TEXT_SIZE];
 
         if (at == NULL)
                 return false;
@@ -242,11 +241,10 @@ static bool find_engine_of_failed_table(struct maria_engine *m, char *engine, si
         if (!maria_quote(name, '\'', schema, sizeof(schema)) ||
             !maria_quote(dot + 1, '\'', table, sizeof(table)))
                 return false;
-        text_format(
-                question, sizeof(question),
+        return maria_query_string(
+                m, engine, size,
                 "select engine from information_schema.tables where table_schema = %s and table_name = %s",
                 schema, table);
-        return maria_query_string(m, question, engine, size);
 }
 
 bool maria_try_idempotent_mode(struct data_context *d)

@@ -87,9 +87,7 @@ static bool allow_acks_only_from(struct data_context *d, uint8_t node)
                 "select id from information_schema.processlist where user like '" MARIA_SYNC_USER_PREFIX
                 "%%' and user <> '%s'",
                 user);
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                maria_execute(m, "kill connection %s", row[0]);
-        mysql_free_result(result);
+        maria_kill_connections(m, result);
         return node == DATA_NO_NODE || invite_replica_to_acknowledge(m, d->settings.node[node].name);
 }
 

@@ -13,7 +13,6 @@
  * session last. */
 #include "resource/database/mariadb/replication/strict_mode.h"
 
-#include "base/text.h"
 #include "resource/database/mariadb/mariadb.h"
 
 #include <string.h>
@@ -28,13 +27,6 @@
 static MYSQL *lockout_connection;
 static uint64_t lockout_deadline;
 
-static bool query_returns_row(struct maria_engine *m, const char *question)
-{
-        char row[8];
-
-        return maria_query_string(m, question, row, sizeof(row));
-}
-
 /* Returns true if a replica is connected with the account that may acknowledge commits, and reports that it
  * is receiving. The connection alone proves nothing, because a hung replica can stay connected for a long
  * time. */
@@ -46,14 +38,11 @@ static bool can_replica_acknowledge(const struct maria_engine *m)
 /* Returns true if a statement of mariadb-backup is blocked. mariadb-backup connects as the server's user. */
 static bool is_clone_blocked(struct data_context *d)
 {
-        char question[256];
-
-        text_format(
-                question, sizeof(question),
-                "select 1 from information_schema.processlist where user = '%s' and command = 'Query' and time_ms > 500 limit 1",
-                d->settings.user);
         return data_job_is_running(d) && !can_replica_acknowledge(maria_get_engine(d)) &&
-               query_returns_row(maria_get_engine(d), question);
+               maria_query_has_row(
+                       maria_get_engine(d),
+                       "select 1 from information_schema.processlist where user = '%s' and command = 'Query' and time_ms > 500 limit 1",
+                       d->settings.user);
 }
 
 static bool replica_received_all_without_ack(const struct maria_engine *m)
@@ -70,8 +59,7 @@ static void end_writer_lockout(struct maria_engine *m)
          * socket is closed. */
         if (m->sql != NULL)
                 maria_execute(m, "kill connection %lu", mysql_thread_id(lockout_connection));
-        mysql_close(lockout_connection);
-        lockout_connection = NULL;
+        maria_close(&lockout_connection);
 }
 
 static bool begin_writer_lockout(struct data_context *d)
@@ -79,19 +67,17 @@ static bool begin_writer_lockout(struct data_context *d)
         static const char lock[] = "set statement lock_wait_timeout = 60 for flush tables with read lock";
         struct maria_engine *m = maria_get_engine(d);
         uint64_t until = data_now_ms() + LOCK_QUEUE_TIMEOUT_MS;
-        char question[160];
 
         lockout_connection = maria_open_connection(d);
         if (lockout_connection == NULL)
                 return false;
         lockout_deadline = data_now_ms() + WRITER_LOCKOUT_MAX_MS;
-        text_format(
-                question, sizeof(question),
-                "select 1 from information_schema.processlist where id = %lu and state = 'Waiting for backup lock'",
-                mysql_thread_id(lockout_connection));
         for (bool sent = mysql_send_query(lockout_connection, lock, strlen(lock)) == 0;
              sent && data_now_ms() < until; usleep(2000))
-                if (query_returns_row(m, question))
+                if (maria_query_has_row(
+                            m,
+                            "select 1 from information_schema.processlist where id = %lu and state = 'Waiting for backup lock'",
+                            mysql_thread_id(lockout_connection)))
                         return true;
         end_writer_lockout(m);
         return false;
@@ -100,7 +86,7 @@ static bool begin_writer_lockout(struct data_context *d)
 static void disconnect_clients(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL_RES *result = maria_query(
+        auto_free_result MYSQL_RES *result = maria_query(
                 m,
                 "select id from information_schema.processlist where (user <> '%s' or " AWAITING_ACK_SQL
                 ") and"
@@ -110,7 +96,6 @@ static void disconnect_clients(struct data_context *d)
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 if (!maria_execute(m, "kill connection %s", row[0]) && m->sql_code != ERROR_NO_SUCH_THREAD)
                         break;
-        mysql_free_result(result);
 }
 
 bool maria_strict_break_deadlock(struct data_context *d)
@@ -147,7 +132,7 @@ void maria_strict_unlock_writes_if_done(struct data_context *d)
                 return;
         }
         if (m->state.pid <= 0 || data_now_ms() > lockout_deadline ||
-            (m->state.responsive && maria_query_string(m, question, killed, sizeof(killed)) &&
+            (m->state.responsive && maria_query_string(m, killed, sizeof(killed), "%s", question) &&
              strcmp(killed, "0") == 0))
                 end_writer_lockout(m);
 }
