@@ -1,7 +1,7 @@
 /* Compares the free space on a database's disks with a threshold, with hysteresis. */
 #include "resource/database/disk_space.h"
 
-#include "base/text.h"
+#include "base/path.h"
 #include "resource/database/protocol.h"
 
 #include <stdint.h>
@@ -21,10 +21,8 @@ static bool is_free_space_below(const char *path, uint64_t bytes)
 bool data_disk_is_nearly_full(const char *data, const char *log, bool was)
 {
         uint64_t wanted = was ? FREE_BYTES_HIGH_WATERMARK : FREE_BYTES_LOW_WATERMARK;
-        char path[DATA_PATH_SIZE + 32];
 
         if (is_free_space_below(data, wanted))
                 return true;
-        return log != NULL && text_format(path, sizeof(path), "%s/%s", data, log) > 0 &&
-               is_free_space_below(path, wanted);
+        return log != NULL && is_free_space_below(PATH_FORMAT("%s/%s", data, log), wanted);
 }

@@ -2,6 +2,8 @@
 #include "resource/database/hang_detection.h"
 
 #include "base/child/process.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
 #include "base/text.h"
@@ -59,12 +61,12 @@ static struct {
 static int open_any_file(int parent, const char *directory, int depth)
 {
         int at = openat(parent, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd = -1;
-        DIR *dir = at == -1 ? NULL : fdopendir(at);
+        auto_closedir DIR *dir = at == -1 ? NULL : fdopendir(at);
         struct stat st;
 
         if (dir == NULL)
                 return -1;
-        for (const struct dirent *e; fd == -1 && (e = readdir(dir)) != NULL;) {
+        for (const struct dirent *e; fd == -1 && (e = directory_next(dir));) {
                 if (e->d_name[0] == '.' || fstatat(at, e->d_name, &st, 0) == -1)
                         continue;
                 if (S_ISREG(st.st_mode) && st.st_size > 0)
@@ -72,7 +74,6 @@ static int open_any_file(int parent, const char *directory, int depth)
                 else if (S_ISDIR(st.st_mode) && depth > 0)
                         fd = open_any_file(at, e->d_name, depth - 1);
         }
-        closedir(dir);
         return fd;
 }
 
@@ -115,7 +116,6 @@ static int run_probe(const void *user)
 {
         const struct probe_start *start = user;
         struct data_context *d = start->context;
-        char log[2 * DATA_PATH_SIZE];
 
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != start->parent)
@@ -125,10 +125,8 @@ static int run_probe(const void *user)
         while (!d->engine->probe(d, detector.result))
                 usleep(PROBE_RETRY_US);
         data_hang_probe_disk(d->settings.data, 0);
-        if (d->engine->log_directory != NULL) {
-                text_format(log, sizeof(log), "%s/%s", d->settings.data, d->engine->log_directory);
-                data_hang_probe_disk(log, 0);
-        }
+        if (d->engine->log_directory != NULL)
+                data_hang_probe_disk(PATH_FORMAT("%s/%s", d->settings.data, d->engine->log_directory), 0);
         return EXIT_SUCCESS;
 }
 
@@ -138,8 +136,7 @@ static void reset_if_server_pid_changed(struct data_context *d, uint64_t now)
 {
         if (d->inspection.pid == detector.server)
                 return;
-        if (detector.pidfd != -1)
-                close(detector.pidfd);
+        cleanup_close(&detector.pidfd);
         if (detector.probe != 0)
                 kill(detector.probe, SIGKILL);
         /* The result of that probe must not be taken for the next server's. */

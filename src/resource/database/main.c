@@ -1,5 +1,7 @@
 /* Startup and main loop of haven-data. haven-core starts one such process for each replicated database on the
  * node. protocol.h describes the protocol, and engine.h the interface to the database engines. */
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
@@ -83,13 +85,11 @@ static bool receive_message(struct data_decoded_message *read, enum data_message
 /* Looks up a user. /etc/passwd is searched first, because a directory service such as LDAP could block. */
 static const struct passwd *find_user(const char *name)
 {
-        FILE *file = fopen("/etc/passwd", "re");
+        auto_fclose FILE *file = file_open_stream("/etc/passwd");
         const struct passwd *entry = NULL;
 
         while (file != NULL && (entry = fgetpwent(file)) != NULL && strcmp(entry->pw_name, name) != 0)
                 ;
-        if (file != NULL)
-                fclose(file);
         return entry != NULL ? entry : getpwnam(name);
 }
 

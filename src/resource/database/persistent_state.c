@@ -1,8 +1,11 @@
 /* Reads and writes haven-data's state file and the marker in the data directory. Both are JSON files. */
 #include "resource/database/persistent_state.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/json_map.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -100,7 +103,7 @@ static int save_json_file(const char *path, json_t *json, bool reserve)
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory)
 {
         struct data_persistent_state m = {0};
-        json_t *json;
+        json_auto_t *json = NULL;
         int r = load_json_file(s->memory, &json);
 
         *ret_memory = m;
@@ -113,7 +116,6 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
                 r = -EBADMSG;
         else
                 *ret_memory = m;
-        json_decref(json);
         return r;
 }
 
@@ -124,7 +126,7 @@ static bool has_matching_state_file(const struct data_settings *s, const char *d
 {
         char path[DATA_PATH_SIZE + 300], right[2 * DATA_NAME_SIZE];
         struct stat st;
-        json_t *json;
+        json_auto_t *json = NULL;
 
         text_format(path, sizeof(path), "%s/%s/memory", directory, called);
         if (lstat(path, &st) == -1 || !S_ISREG(st.st_mode) || load_json_file(path, &json) != 0 ||
@@ -132,26 +134,20 @@ static bool has_matching_state_file(const struct data_settings *s, const char *d
                 return false;
         const char *resource = json_string_value(json_object_get(json, "resource"));
         text_format(right, sizeof(right), "%s.%s", s->group, resource == NULL ? "" : resource);
-        bool found = resource != NULL && text_is_valid_name(resource) &&
-                     is_for_this_group_and_node(s, json) && json_has_string(json, "data", s->data) &&
-                     strcmp(called, right) == 0 && text_copy(name, DATA_NAME_SIZE, resource);
-        json_decref(json);
-        return found;
+        return resource != NULL && text_is_valid_name(resource) && is_for_this_group_and_node(s, json) &&
+               json_has_string(json, "data", s->data) && strcmp(called, right) == 0 &&
+               text_copy(name, DATA_NAME_SIZE, resource);
 }
 
 void data_state_find_resource_name(const struct data_settings *s, const char *directory,
                                    char ret_name[static DATA_NAME_SIZE])
 {
-        DIR *dir = opendir(directory);
-        const struct dirent *entry;
-        bool found = false;
+        auto_closedir DIR *dir = opendir(directory);
 
-        while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-                found = has_matching_state_file(s, directory, entry->d_name, ret_name);
-        if (dir != NULL)
-                closedir(dir);
-        if (!found)
-                ret_name[0] = '\0';
+        for (const struct dirent *entry; (entry = directory_next(dir));)
+                if (has_matching_state_file(s, directory, entry->d_name, ret_name))
+                        return;
+        ret_name[0] = '\0';
 }
 
 int data_state_save(const struct data_settings *s, const struct data_persistent_state *m)
@@ -173,11 +169,6 @@ bool data_state_node_ever_had_data(const struct data_persistent_state *m)
         return m->unproven || !epoch_is_none(m->epoch);
 }
 
-static void build_marker_path(const struct data_settings *s, char path[static DATA_PATH_SIZE + 16])
-{
-        text_format(path, DATA_PATH_SIZE + 16, "%s/%s", s->data, DATA_MARKER_FILE);
-}
-
 /* Returns true if one version of the synchronous set (epoch `a`, serial `a_serial`) is older than another
  * (epoch `b`, serial `b_serial`). */
 static bool is_sync_set_older(struct epoch a, uint32_t a_serial, struct epoch b, uint32_t b_serial)
@@ -190,12 +181,10 @@ static bool is_sync_set_older(struct epoch a, uint32_t a_serial, struct epoch b,
 enum data_replica_state data_marker_validate(const struct data_settings *s,
                                              const struct data_persistent_state *m)
 {
-        char path[DATA_PATH_SIZE + 16];
         struct epoch epoch = {0};
-        json_t *json;
+        json_auto_t *json = NULL;
 
-        build_marker_path(s, path);
-        if (load_json_file(path, &json) != 0)
+        if (load_json_file(PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data), &json) != 0)
                 return DATA_REPLICA_STALE;
         if (json == NULL)
                 return data_state_node_ever_had_data(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
@@ -203,7 +192,6 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
         bool good = is_for_this_resource(s, json) && map_sync_set(json_map_reader(json), &epoch, &serial) &&
                     !epoch_is_none(epoch) && !is_sync_set_older(epoch, serial, m->epoch, m->serial) &&
                     !m->unproven;
-        json_decref(json);
         /* The marker is well-formed, but the state file has no record to compare it with. The data could be
          * an old backup, so it does not count as up to date. */
         if (good && !data_state_node_ever_had_data(m))
@@ -216,12 +204,10 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
  * a marker that is newer than the state file is accepted. */
 static int write_marker(const struct data_settings *s, struct epoch epoch, uint32_t serial)
 {
-        char path[DATA_PATH_SIZE + 16];
         json_t *json = identity_to_json(s);
 
-        build_marker_path(s, path);
         map_sync_set((struct json_map){.json = json}, &epoch, &serial);
-        return save_json_file(path, json, false);
+        return save_json_file(PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data), json, false);
 }
 
 int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,

@@ -2,7 +2,9 @@
 #include "resource/database/process.h"
 
 #include "base/child/process.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/database/package/unit.h"
 
@@ -35,10 +37,8 @@ void data_oom_prepare(void)
         oom_score_fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
         if (oom_score_fd != -1 &&
             (read(oom_score_fd, original_oom_score, sizeof(original_oom_score) - 1) <= 0 ||
-             pwrite(oom_score_fd, OOM_SCORE_PROTECTED, strlen(OOM_SCORE_PROTECTED), 0) == -1)) {
-                close(oom_score_fd);
-                oom_score_fd = -1;
-        }
+             pwrite(oom_score_fd, OOM_SCORE_PROTECTED, strlen(OOM_SCORE_PROTECTED), 0) == -1))
+                cleanup_close(&oom_score_fd);
 }
 
 void data_oom_protect(bool on)
@@ -60,7 +60,7 @@ static void reduce_environment(void)
 
         for (char **e = environ; *e != NULL && n < ENVIRONMENT_MAX; e++)
                 for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-                        if (strncmp(*e, prefixes[i], strlen(prefixes[i])) == 0)
+                        if (text_starts_with(*e, prefixes[i]))
                                 kept[n++] = *e;
         clearenv();
         while (n > 0)
@@ -178,10 +178,8 @@ static void job_read_output(struct data_job *job)
                         job->output_tail[have - lost + (size_t)i] = more[i] == '\0' ? ' ' : more[i];
                 job->output_tail[have - lost + (size_t)n] = '\0';
         }
-        if (n == 0) {
-                close(job->output_fd);
-                job->output_fd = -1;
-        }
+        if (n == 0)
+                cleanup_close(&job->output_fd);
 }
 
 void data_job_read_output(struct data_context *d)
@@ -200,9 +198,7 @@ static bool job_reap(struct data_job *job)
         if (job->pid == 0 || waitpid(job->pid, &status, WNOHANG) != job->pid)
                 return false;
         job_read_output(job);
-        if (job->output_fd != -1) /* A child of the job still has the pipe open. */
-                close(job->output_fd);
-        job->output_fd = -1;
+        cleanup_close(&job->output_fd); /* A child of the job may still have the pipe open. */
         job->pid = 0;
         job->status = status;
         return true;

@@ -36,11 +36,9 @@ static bool query_drbdsetup(const struct drbd_setup *at, const char *resource, s
 static bool read_proc_drbd(const struct drbd_setup *at, struct drbd_state *ret_state)
 {
         static char message[PROC_DRBD_BUFFER_SIZE];
-        ssize_t n = file_read(DRBD_PROC_PATH, message, sizeof(message) - 1);
 
-        if (n <= 0)
+        if (file_read_text(DRBD_PROC_PATH, message, sizeof(message)) <= 0)
                 return false;
-        message[n] = '\0';
         drbd_state_parse_proc(message, at->minor, ret_state);
         return true;
 }

@@ -1,6 +1,7 @@
 /* Generates and parses the DRBD resource file, in the syntax that the kernel's DRBD version requires. */
 #include "resource/database/drbd/drbd.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <stdarg.h>
@@ -116,6 +117,6 @@ bool drbd_resource_file_parse(const char *text, char device[static DATA_PATH_SIZ
 {
         const char *at = strstr(text, "\n    device ");
 
-        return strncmp(text, DRBD_RESOURCE_FILE_HEADER, strlen(DRBD_RESOURCE_FILE_HEADER)) == 0 && at &&
+        return text_starts_with(text, DRBD_RESOURCE_FILE_HEADER) && at &&
                sscanf(at, " device %511[^;]; disk \"%511[^\"]\"", device, disk) == 2 && device[0] == '/';
 }

@@ -9,6 +9,7 @@
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/password_hash.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -170,8 +171,7 @@ static bool create_account(struct account_repair_context *p, const struct accoun
 
 static bool is_account_needed(const struct data_context *d, MYSQL_ROW row)
 {
-        bool confirms =
-                strncmp(row[COLUMN_USER], MARIA_SYNC_USER_PREFIX, strlen(MARIA_SYNC_USER_PREFIX)) == 0;
+        bool confirms = text_starts_with(row[COLUMN_USER], MARIA_SYNC_USER_PREFIX);
         struct account a;
 
         if (strcmp(row[COLUMN_USER], d->settings.user) == 0)

@@ -16,11 +16,14 @@
  *
  * The recovery ID is a random string, stored as the comment of the empty table mysql.haven_recovery. Only a
  * full copy transfers it. */
-#include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/saved_state.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -50,8 +53,8 @@ static int create_marker_file(const struct data_settings *s, const char *name)
         if (fd == -1)
                 return -errno;
         close(fd);
-        int r = maria_dir_sync(directory);
-        return r != 0 ? r : maria_dir_sync(s->data);
+        int r = file_sync(directory);
+        return r != 0 ? r : file_sync(s->data);
 }
 
 static const char *format_running_marker(char name[static 32])
@@ -67,21 +70,19 @@ static const char *format_running_marker(char name[static 32])
 static bool find_previous_boot_markers(const struct data_settings *s, bool remove)
 {
         char path[MARIA_PATH_SIZE], current[32];
-        DIR *dir = opendir(maria_private_path(s, "", path));
+        auto_closedir DIR *dir = opendir(maria_private_path(s, "", path));
         bool found = false;
 
         if (dir == NULL)
                 return errno != ENOENT;
         format_running_marker(current);
-        for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-                if (strncmp(e->d_name, RUNNING_MARKER_PREFIX, strlen(RUNNING_MARKER_PREFIX)) != 0 ||
-                    strcmp(e->d_name, current) == 0)
+        for (const struct dirent *e; (e = directory_next(dir));) {
+                if (!text_starts_with(e->d_name, RUNNING_MARKER_PREFIX) || strcmp(e->d_name, current) == 0)
                         continue;
                 found = true;
                 if (remove)
                         unlinkat(dirfd(dir), e->d_name, 0);
         }
-        closedir(dir);
         return found;
 }
 
@@ -131,7 +132,7 @@ void maria_record_clean_stop(struct data_context *d)
         if (fd == -1)
                 return;
         if (syncfs(fd) == 0 && rename(path, maria_private_path(&d->settings, STOPPED_MARKER, stopped)) == 0)
-                (void)maria_dir_sync(maria_private_path(&d->settings, "", path));
+                (void)file_sync(maria_private_path(&d->settings, "", path));
         close(fd);
 }
 
@@ -165,7 +166,7 @@ int maria_record_server_start(struct data_context *d)
         }
         unlink(maria_private_path(&d->settings, STOPPED_MARKER, path));
         if (unlink(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path)) == 0)
-                (void)maria_dir_sync(maria_private_path(&d->settings, "", path));
+                (void)file_sync(maria_private_path(&d->settings, "", path));
         if (r == 0)
                 r = create_marker_file(&d->settings, format_running_marker(name));
         if (r == 0)
@@ -188,7 +189,7 @@ void maria_remove_recovery_markers(const struct data_settings *s)
         unlink(maria_private_path(s, CRASHED_MARKER, path));
         unlink(maria_private_path(s, RESTORED_MARKER, path));
         unlink(maria_private_path(s, OUTSIDE_MARKER, path));
-        (void)maria_dir_sync(maria_private_path(s, "", path));
+        (void)file_sync(maria_private_path(s, "", path));
 }
 
 void maria_clear_crash_markers(const struct data_settings *s)

@@ -6,7 +6,11 @@
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -17,50 +21,32 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static bool is_one_of(const char *name, const char *const names[])
-{
-        for (size_t i = 0; names[i] != NULL; i++)
-                if (strcmp(name, names[i]) == 0)
-                        return true;
-        return false;
-}
-
 static bool is_directory(const char *directory, const char *name)
 {
-        char path[DATA_PATH_SIZE + 300];
         struct stat st;
 
-        text_format(path, sizeof(path), "%s/%s", directory, name);
-        return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+        return stat(PATH_FORMAT("%s/%s", directory, name), &st) == 0 && S_ISDIR(st.st_mode);
 }
 
 static bool has_tables(const char *directory, const char *name)
 {
-        char path[DATA_PATH_SIZE + 300];
-        bool any = false;
+        auto_closedir DIR *dir = opendir(PATH_FORMAT("%s/%s", directory, name));
 
-        text_format(path, sizeof(path), "%s/%s", directory, name);
-        DIR *dir = opendir(path);
-        for (struct dirent *e; dir != NULL && !any && (e = readdir(dir)) != NULL;)
-                any = e->d_name[0] != '.' && strcmp(e->d_name, "db.opt") != 0;
-        if (dir == NULL)
-                return true; /* Assume that an unreadable directory has tables. */
-        closedir(dir);
-        return any;
+        for (const struct dirent *e; (e = directory_next(dir));)
+                if (e->d_name[0] != '.' && strcmp(e->d_name, "db.opt") != 0)
+                        return true;
+        return dir == NULL; /* Assume that an unreadable directory has tables. */
 }
 
 bool maria_is_database_entry(const char *name)
 {
-        static const char *const others[] = {".", "..", MARIA_PRIVATE_DIR, "lost+found", NULL};
-
-        return !is_one_of(name, others) &&
+        return !TEXT_IS_ONE_OF(name, ".", "..", MARIA_PRIVATE_DIR, "lost+found") &&
                (maria_flavor.is_node_file == NULL || !maria_flavor.is_node_file(name));
 }
 
 enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                                                 char why[static DATA_TEXT_SIZE])
 {
-        static const char *const system_databases[] = {"mysql", "performance_schema", "sys", NULL};
         bool any = false, system = false, databases = false;
         char foreign_file[256] = "";
         /* The directory need not exist if the database user is allowed to create it. */
@@ -70,14 +56,14 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                             s->data, strerror(errno), s->user);
                 return MARIA_DATADIR_UNREADABLE;
         }
-        DIR *dir = opendir(s->data);
+        auto_closedir DIR *dir = opendir(s->data);
         if (dir == NULL) {
                 text_format(why, DATA_TEXT_SIZE, "cannot read the data directory %s: %s%s%s", s->data,
                             strerror(errno), errno == EACCES ? "; it must be owned by user " : "",
                             errno == EACCES ? s->user : "");
                 return MARIA_DATADIR_UNREADABLE;
         }
-        for (struct dirent *e; (e = readdir(dir)) != NULL;) {
+        for (const struct dirent *e; (e = directory_next(dir));) {
                 if (!maria_is_database_entry(e->d_name))
                         continue;
                 any = true;
@@ -85,12 +71,11 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                         system = true;
                 else if (foreign_file[0] == '\0')
                         text_copy(foreign_file, sizeof(foreign_file), e->d_name);
-                if (e->d_name[0] != '#' && !is_one_of(e->d_name, system_databases) &&
+                if (e->d_name[0] != '#' && !TEXT_IS_ONE_OF(e->d_name, "mysql", "performance_schema", "sys") &&
                     is_directory(s->data, e->d_name))
                         databases =
                                 databases || strcmp(e->d_name, "test") != 0 || has_tables(s->data, "test");
         }
-        closedir(dir);
         if (!any)
                 return MARIA_DATADIR_EMPTY;
         if (system)
@@ -109,11 +94,11 @@ static void format_group_identity(const struct data_settings *s, char text[stati
 
 bool maria_data_belongs_to_group(const struct data_settings *s)
 {
-        char path[DATA_PATH_SIZE + 32], mine[128], there[128] = "";
+        char path[MARIA_PATH_SIZE], mine[128], there[128] = "";
 
         format_group_identity(s, mine);
-        text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR "/group", s->data);
-        return file_read(path, there, sizeof(there) - 1) > 0 && strcmp(mine, there) == 0;
+        return file_read(maria_private_path(s, "group", path), there, sizeof(there) - 1) > 0 &&
+               strcmp(mine, there) == 0;
 }
 
 int maria_write_group_marker(const struct data_settings *s)

@@ -1,8 +1,9 @@
-/* Empties, measures and syncs directories. Linked into the MariaDB engine and haven-data-copy. */
+/* Empties and measures directories. Linked into the MariaDB engine and haven-data-copy. */
 #include "resource/database/mariadb/directory.h"
 
+#include "base/parse.h"
+
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -36,7 +37,7 @@ static bool is_replication_log(const char *name)
         const char *dot = strrchr(name, '.');
         size_t digits = dot == NULL ? 0 : strspn(dot + 1, "0123456789");
 
-        return digits >= 6 && dot[digits + 1] == '\0' && strncmp(name, "aria_log.", strlen("aria_log.")) != 0;
+        return digits >= 6 && dot[digits + 1] == '\0' && !text_starts_with(name, "aria_log.");
 }
 
 static int add_entry_size(const char *path, const struct stat *st, int type, struct FTW *where)
@@ -62,16 +63,6 @@ uint64_t maria_dir_size_without_logs(const char *directory, const char *except)
         uint64_t size = maria_dir_size(directory, except);
         exclude_logs = false;
         return size;
-}
-
-int maria_dir_sync(const char *path)
-{
-        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        int r = fd == -1 || fsync(fd) == -1 ? -errno : 0;
-
-        if (fd != -1)
-                close(fd);
-        return r;
 }
 
 const char *maria_split_path(const char *path, char *ret_directory, size_t size)

@@ -13,7 +13,5 @@ uint64_t maria_dir_size(const char *directory, const char *except);
 /* Like maria_dir_size(), but also excludes the binary logs and relay logs, which mariadb-backup does not
  * copy. */
 uint64_t maria_dir_size_without_logs(const char *directory, const char *except);
-/* Calls fsync() on a directory. Returns 0 or a negative errno. */
-int maria_dir_sync(const char *path);
 /* Splits an absolute path. Copies the directory to `ret_directory`, and returns the file name. */
 const char *maria_split_path(const char *path, char *ret_directory, size_t size);

@@ -2,7 +2,10 @@
  * role and position, and which replica acknowledges commits. */
 #include "resource/database/mariadb/mariadb.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/mariadb/outside_run.h"
 #include "resource/database/mariadb/replication/fetch.h"
@@ -32,13 +35,10 @@
 
 pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
 {
-        char path[DATA_PATH_SIZE + 32];
-
         for (const char *const *file = maria_flavor.locked_files; *file != NULL; file++) {
                 struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
-                text_format(path, sizeof(path), "%s/%s", data, *file);
-                int fd = open(path, O_RDWR | O_CLOEXEC);
+                int fd = open(PATH_FORMAT("%s/%s", data, *file), O_RDWR | O_CLOEXEC);
                 if (fd == -1)
                         continue;
                 bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
@@ -54,18 +54,12 @@ pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
 static const char *find_process_argument(pid_t pid, const char *prefix)
 {
         static char text[8192];
-        char path[64];
+        ssize_t n = file_read_head(PATH_FORMAT("/proc/%d/cmdline", (int)pid), text, sizeof(text));
 
-        text_format(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd == -1 ? -1 : read(fd, text, sizeof(text) - 1);
-        if (fd != -1)
-                close(fd);
         if (n <= 0)
                 return NULL;
-        text[n] = '\0';
         for (const char *at = text; at < text + n; at += strlen(at) + 1)
-                if (strncmp(at, prefix, strlen(prefix)) == 0)
+                if (text_starts_with(at, prefix))
                         return at + strlen(prefix);
         return NULL;
 }
@@ -237,7 +231,6 @@ static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_sl
         const char *io = maria_column_value(result, row, "Slave_IO_Running");
         const char *behind = maria_column_value(result, row, "Seconds_Behind_Master");
 
-        s->host[0] = '\0';
         text_copy(s->host, sizeof(s->host), maria_column_value(result, row, "Master_Host"));
         text_copy(s->user, sizeof(s->user), maria_column_value(result, row, "Master_User"));
         s->port = (uint16_t)atoi(maria_column_value(result, row, "Master_Port"));
@@ -262,8 +255,8 @@ static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_sl
         s->relay_offset = strtoull(maria_column_value(result, row, "Relay_Log_Pos"), NULL, 10);
         s->received_unknown = !gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &s->received);
         s->filter = find_replication_filter(result, row);
-        s->drained = strncmp(maria_column_value(result, row, "Slave_SQL_Running_State"),
-                             "Slave has read all relay log", strlen("Slave has read all relay log")) == 0;
+        s->drained = text_starts_with(maria_column_value(result, row, "Slave_SQL_Running_State"),
+                                      "Slave has read all relay log");
         s->behind_seconds = (uint32_t)atoi(behind);
         s->delay = (uint32_t)atoi(maria_column_value(result, row, "SQL_Delay"));
 }
@@ -525,8 +518,7 @@ static void watch_server_exit(struct data_context *d)
         if (m->state.pid == m->watched_pid)
                 return;
         maria_close_lock_connection(m);
-        if (d->wakeup_fd != -1)
-                close(d->wakeup_fd);
+        cleanup_close(&d->wakeup_fd);
         d->wakeup_fd = m->state.pid <= 0 ? -1 : (int)syscall(SYS_pidfd_open, m->state.pid, 0);
         m->watched_pid = m->state.pid;
 }

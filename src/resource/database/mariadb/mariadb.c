@@ -10,6 +10,7 @@
 #include "resource/database/mariadb/sessions.h"
 #include "resource/database/mariadb/upgrade.h"
 
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -28,14 +29,12 @@ static bool accept_installation(const struct data_settings *s, const char *serve
 {
         static const char remedy[] =
                 "the mariadb section supports only MariaDB; use a mysql section for MySQL 8.0 and 8.4, and otherwise the OCF agent heartbeat:mysql (see haven-agents(5))";
-        char path[DATA_PATH_SIZE + 16];
 
-        text_format(path, sizeof(path), "%s/mysql.ibd", s->data);
         if (strstr(banner, "MariaDB") == NULL)
                 text_format(why, DATA_TEXT_SIZE, "%s is %s %u.%u.%u, but %s", server,
                             strstr(banner, "Percona") != NULL ? "Percona Server" : "MySQL", version / 10000,
                             version / 100 % 100, version % 100, remedy);
-        else if (access(path, F_OK) == 0)
+        else if (access(PATH_FORMAT("%s/mysql.ibd", s->data), F_OK) == 0)
                 text_format(why, DATA_TEXT_SIZE, "%s is a data directory of MySQL or Percona Server, but %s",
                             s->data, remedy);
         else

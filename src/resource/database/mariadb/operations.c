@@ -6,6 +6,7 @@
 #include "resource/database/mariadb/saved_state.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -157,10 +158,10 @@ bool maria_accept_restored_data(struct data_context *d)
         static const char *const files[] = {"xtrabackup_checkpoints", "mariadb_backup_checkpoints"};
 
         for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
-                char path[MARIA_PATH_SIZE], text[1024] = "";
+                char text[1024] = "";
 
-                text_format(path, sizeof(path), "%s/%s", d->settings.data, files[i]);
-                if (file_read(path, text, sizeof(text) - 1) > 0 && strstr(text, "full-backuped") != NULL) {
+                if (file_read(PATH_FORMAT("%s/%s", d->settings.data, files[i]), text, sizeof(text) - 1) > 0 &&
+                    strstr(text, "full-backuped") != NULL) {
                         data_set_status(
                                 d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
                                 d->settings.data);

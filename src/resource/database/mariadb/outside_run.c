@@ -9,8 +9,9 @@
 #include "resource/database/mariadb/outside_run.h"
 
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
-#include "resource/database/mariadb/directory.h"
 #include "resource/database/replace_data.h"
 
 #include <fcntl.h>
@@ -22,10 +23,8 @@
 
 static bool stat_data_file(const struct data_settings *s, const char *name, struct statx *ret_stat)
 {
-        char path[MARIA_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s/%s", s->data, name);
-        return statx(AT_FDCWD, path, 0, STATX_INO | STATX_MTIME | STATX_BTIME, ret_stat) == 0;
+        return statx(AT_FDCWD, PATH_FORMAT("%s/%s", s->data, name), 0, STATX_INO | STATX_MTIME | STATX_BTIME,
+                     ret_stat) == 0;
 }
 
 /* Returns false if the directory contains no database. */
@@ -51,7 +50,7 @@ static bool take_fingerprint(const struct data_settings *s, char text[static FIN
 
 static bool is_open(const char *fingerprint)
 {
-        return strncmp(fingerprint, OPEN_PREFIX, strlen(OPEN_PREFIX)) == 0;
+        return text_starts_with(fingerprint, OPEN_PREFIX);
 }
 
 /* An error is ignored, because a full disk must not keep the server from running. */
@@ -59,7 +58,7 @@ static void save_fingerprint(const struct data_settings *s, const char *fingerpr
 {
         char path[MARIA_PATH_SIZE];
 
-        if (maria_dir_sync(s->data) == 0)
+        if (file_sync(s->data) == 0)
                 (void)file_replace(maria_private_path(s, MARIA_LAST_RUN_FILE, path), fingerprint,
                                    strlen(fingerprint), 0600);
 }

@@ -42,8 +42,7 @@ enum data_step_result maria_wait_for_promotion(struct data_context *d)
         if (refusal[0] != '\0')
                 data_set_status(d, "%s", refusal);
         else
-                data_set_status(d, "waiting for %s to become the primary",
-                                d->settings.node[d->desired.owner].name);
+                data_set_status(d, "waiting for %s to become the primary", data_primary_name(d));
         return DATA_STEP_PENDING;
 }
 

@@ -3,6 +3,9 @@
  * number of the engine of its partitions. */
 #include "resource/database/mariadb/table_scan.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -93,12 +96,10 @@ static void record_error(struct table_scan *s)
 static void scan_table(struct table_scan *s, int directory, const char *database, const char *file)
 {
         uint8_t head[PARTITION_ENGINE_OFFSET + 1] = {0};
-        int fd = openat(directory, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        auto_close int fd = openat(directory, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
         if (fd == -1 || read(fd, head, sizeof(head)) == -1)
                 record_error(s);
-        if (fd != -1)
-                close(fd);
         uint8_t number =
                 head[head[ENGINE_OFFSET] == ENGINE_PARTITIONED ? PARTITION_ENGINE_OFFSET : ENGINE_OFFSET];
         if (head[0] != 0xfe || head[1] != 0x01 || nontransactional_engine_name(number) == NULL)
@@ -113,43 +114,37 @@ static void scan_table(struct table_scan *s, int directory, const char *database
 static void scan_database(struct table_scan *s, int data, const char *database)
 {
         int fd = openat(data, database, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        DIR *dir = fd == -1 ? NULL : fdopendir(fd);
+        auto_closedir DIR *dir = fd == -1 ? NULL : fdopendir(fd);
 
         if (dir == NULL) {
                 record_error(s);
-                if (fd != -1)
-                        close(fd);
+                cleanup_close(&fd);
                 return;
         }
-        for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-                const char *extension = strrchr(e->d_name, '.');
-
-                if (e->d_name[0] != '#' && extension != NULL && strcmp(extension, ".frm") == 0)
+        for (const struct dirent *e; (e = directory_next(dir));)
+                if (e->d_name[0] != '#' && text_ends_with(e->d_name, ".frm"))
                         scan_table(s, fd, database, e->d_name);
-        }
-        closedir(dir);
 }
 
 static bool is_user_database(const char *name)
 {
-        return name[0] != '.' && name[0] != '#' && strcmp(name, "mysql") != 0 && strcmp(name, "sys") != 0 &&
-               strcmp(name, "performance_schema") != 0 && strcmp(name, "lost+found") != 0;
+        return name[0] != '.' && name[0] != '#' &&
+               !TEXT_IS_ONE_OF(name, "mysql", "sys", "performance_schema", "lost+found");
 }
 
 int maria_find_nontransactional_tables(const char *data, struct maria_table_counts *ret_tables, char *names,
                                        size_t size)
 {
         struct table_scan s = {.tables = ret_tables, .names = names, .size = size};
-        DIR *dir = opendir(data);
+        auto_closedir DIR *dir = opendir(data);
 
         *ret_tables = (struct maria_table_counts){0};
         names[0] = '\0';
         if (dir == NULL)
                 return -errno;
-        for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+        for (const struct dirent *e; (e = directory_next(dir));)
                 if (is_user_database(e->d_name))
                         scan_database(&s, dirfd(dir), e->d_name);
-        closedir(dir);
         if (s.omitted > 0)
                 text_format(names + s.used, size - s.used, s.used == 0 ? "%u in total" : " and %u more",
                             s.omitted);

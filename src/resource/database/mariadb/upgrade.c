@@ -5,6 +5,7 @@
 #include "resource/database/mariadb/mariadb.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -28,22 +29,20 @@ static const char *const record_names[] = {"mariadb_upgrade_info", "mysql_upgrad
 /* `version` ends at a newline or at its NUL. */
 static void write_record(const struct data_settings *s, const char *version)
 {
-        char path[MARIA_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s/%s", s->data, record_names[atoi(version) < 11]);
-        (void)file_replace(path, version, strcspn(version, "\n"), 0644);
+        (void)file_replace(PATH_FORMAT("%s/%s", s->data, record_names[atoi(version) < 11]), version,
+                           strcspn(version, "\n"), 0644);
 }
 
 void maria_upgrade_record_backup_release(const struct data_settings *s)
 {
         static const char *const names[] = {"mariadb_backup_info", "xtrabackup_info"};
         static const char key[] = "\nserver_version = ";
-        char path[MARIA_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-                char text[8192] = "";
-                text_format(path, sizeof(path), "%s/%s", s->data, names[i]);
-                const char *at = file_read(path, text, sizeof(text) - 1) > 0 ? strstr(text, key) : NULL;
+                char text[8192];
+
+                (void)file_read_text(PATH_FORMAT("%s/%s", s->data, names[i]), text, sizeof(text));
+                const char *at = strstr(text, key);
                 if (at != NULL)
                         write_record(s, at + strlen(key));
         }

@@ -6,6 +6,7 @@
  * digest of both, as the last step of its creation. */
 #include "resource/database/mysql/mysqld.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <sodium.h>
@@ -99,11 +100,6 @@ static MYSQL_ROW find_row(MYSQL_RES *existing, const char *user, const char *hos
         return row;
 }
 
-static bool is_sync_account(const char *user)
-{
-        return strncmp(user, MARIA_SYNC_USER_PREFIX, strlen(MARIA_SYNC_USER_PREFIX)) == 0;
-}
-
 /* Runs a statement that ends with the account of `row` and with `rest`. */
 static bool execute_for_row(struct maria_engine *m, const char *verb, MYSQL_ROW row, const char *rest)
 {
@@ -127,7 +123,8 @@ static bool allow_account_changes(struct mysqld_engine *y)
 /* `old` is the account as it exists, or NULL. An account that may acknowledge commits keeps its lock state. */
 static bool create_account(struct maria_engine *m, const struct account *a, MYSQL_ROW old)
 {
-        bool locked = is_sync_account(a->user) && (old == NULL || old[COLUMN_UNLOCKED][0] != '1');
+        bool locked = text_starts_with(a->user, MARIA_SYNC_USER_PREFIX) &&
+                      (old == NULL || old[COLUMN_UNLOCKED][0] != '1');
         char tag[KEY_TAG_SIZE], seal[80];
 
         return (old == NULL || execute_for_row(m, "drop user if exists", old, "")) &&
@@ -261,7 +258,7 @@ bool mysqld_unlock_only_account(struct data_context *d, uint8_t node)
         bool good = existing != NULL;
 
         for (MYSQL_ROW row; good && (row = mysql_fetch_row(existing)) != NULL;) {
-                if (!is_sync_account(row[COLUMN_USER]))
+                if (!text_starts_with(row[COLUMN_USER], MARIA_SYNC_USER_PREFIX))
                         continue;
                 if (node != DATA_NO_NODE &&
                     maria_node_of_account(&d->settings, row[COLUMN_USER], MARIA_SYNC_USER_PREFIX) == node &&

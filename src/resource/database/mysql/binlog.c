@@ -2,6 +2,8 @@
  * Each transaction begins with a GTID event, whose body has flags (1 byte), the UUID (16) and the number (8). */
 #include "resource/database/mysql/binlog.h"
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/text.h"
 
 #include <endian.h>
@@ -64,14 +66,12 @@ int mysqld_binlog_find_divergence(const char *path, const struct mysqld_gtids *p
                                   uint64_t *found)
 {
         char magic[sizeof(MAGIC) - 1];
-        FILE *file = fopen(path, "re");
+        auto_fclose FILE *file = file_open_stream(path);
 
         *ret_surplus = (struct binlog_divergence){0};
         if (file == NULL)
                 return -errno;
-        int r = fread(magic, sizeof(magic), 1, file) == 1 && memcmp(magic, MAGIC, sizeof(magic)) == 0
-                        ? scan_events(file, primary, wanted, ret_surplus, found)
-                        : -EBADMSG;
-        fclose(file);
-        return r;
+        return fread(magic, sizeof(magic), 1, file) == 1 && memcmp(magic, MAGIC, sizeof(magic)) == 0
+                       ? scan_events(file, primary, wanted, ret_surplus, found)
+                       : -EBADMSG;
 }

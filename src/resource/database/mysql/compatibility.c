@@ -6,6 +6,8 @@
 #include "resource/database/mysql/persisted.h"
 #include "resource/database/mysql/table_scan.h"
 
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -29,10 +31,7 @@ static char *add_conflict(struct conflict_list *o)
 
 static bool has_data_file(const struct data_settings *s, const char *name)
 {
-        char path[MARIA_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s/%s", s->data, name);
-        return access(path, F_OK) == 0;
+        return access(PATH_FORMAT("%s/%s", s->data, name), F_OK) == 0;
 }
 
 /* MySQL would convert the data of an older release at once, and irreversibly. */
@@ -112,7 +111,7 @@ static const char *find_objection(const struct maria_file_options *file, const c
                 {"skip-ssl", "replication needs TLS"},
                 {"disable-ssl", "replication needs TLS"},
         };
-        bool loads = strncmp(name, "plugin-load", strlen("plugin-load")) == 0;
+        bool loads = text_starts_with(name, "plugin-load");
 
         for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
                 if (strcmp(name, switches[i][0]) == 0 && is_option_on(file, name))
@@ -127,7 +126,7 @@ static const char *find_objection(const struct maria_file_options *file, const c
         if (strcmp(name, "default-storage-engine") == 0 &&
             strcasecmp(maria_option_value(file, name), "InnoDB") != 0)
                 return "only InnoDB tables can be replicated without loss";
-        if (strncmp(name, "group-replication", strlen("group-replication")) == 0 ||
+        if (text_starts_with(name, "group-replication") ||
             (loads && strstr(value, "group_replication") != NULL))
                 return "Group Replication manages replication itself";
         if (strstr(name, "semi-sync-master") != NULL || strstr(name, "semi-sync-slave") != NULL ||

@@ -1,6 +1,7 @@
 /* Parses and compares sets of MySQL's GTIDs (gtid.h). */
 #include "resource/database/mysql/gtid.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -145,7 +146,7 @@ uint64_t mysqld_gtids_count_missing(const struct mysqld_gtids *s, const struct m
         for (size_t i = 0; i < other->count; i++) {
                 const struct mysqld_gtid_range *r = &other->range[i];
 
-                if (strncmp(r->source, prefix, strlen(prefix)) != 0)
+                if (!text_starts_with(r->source, prefix))
                         continue;
                 uint64_t missing = r->last - r->first + 1 - count_overlap(s, r->source, r->first, r->last);
                 n = missing > UINT64_MAX - n ? UINT64_MAX : n + missing;

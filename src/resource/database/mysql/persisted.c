@@ -2,12 +2,12 @@
  * nesting depend on the release. A variable is an object with the member "Value". */
 #include "resource/database/mysql/persisted.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -77,11 +77,8 @@ static int write_file(const char *path, const json_t *all)
 {
         if (json_object_size(all) <= 1) /* Only "Version" is left. */
                 return unlink(path) == 0 ? 0 : -errno;
-        char *text = json_dumps(all, JSON_PRESERVE_ORDER);
-        int r = text == NULL ? -ENOMEM : file_replace(path, text, strlen(text), 0600);
-
-        free(text);
-        return r;
+        auto_free char *text = json_dumps(all, JSON_PRESERVE_ORDER);
+        return text == NULL ? -ENOMEM : file_replace(path, text, strlen(text), 0600);
 }
 
 int mysqld_persisted_examine(const char *path, char *const options[], bool remove,
@@ -90,13 +87,9 @@ int mysqld_persisted_examine(const char *path, char *const options[], bool remov
         *ret_found = (struct mysqld_persisted){0};
         if (access(path, R_OK) == -1)
                 return errno == ENOENT ? 0 : -errno;
-        json_t *all = json_load_file(path, 0, NULL);
-        int r = json_is_object(all) ? 0 : -EBADMSG;
-
-        if (r == 0)
-                remove_overriding(all, options, ret_found);
-        if (r == 0 && remove && ret_found->overriding[0] != '\0')
-                r = write_file(path, all);
-        json_decref(all);
-        return r;
+        json_auto_t *all = json_load_file(path, 0, NULL);
+        if (!json_is_object(all))
+                return -EBADMSG;
+        remove_overriding(all, options, ret_found);
+        return remove && ret_found->overriding[0] != '\0' ? write_file(path, all) : 0;
 }

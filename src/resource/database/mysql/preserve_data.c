@@ -1,9 +1,9 @@
 /* Saves the transactions that only this MySQL server has, before a full copy replaces its data. A crash of a busy
  * primary usually leaves some, and keeping the whole data directory each time would soon fill the disk. */
-#include "resource/database/mariadb/directory.h"
 #include "resource/database/mysql/binlog.h"
 #include "resource/database/mysql/mysqld.h"
 
+#include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -23,7 +23,7 @@ static int save_file_end(struct data_context *d, const char *log, const struct b
                 maria_make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
 
         if (r == 0)
-                r = maria_dir_sync(maria_private_path(&d->settings, "", prefix));
+                r = file_sync(maria_private_path(&d->settings, "", prefix));
         if (r == 0)
                 data_log_event(
                         d,

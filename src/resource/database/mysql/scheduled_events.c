@@ -6,27 +6,21 @@
 #include "resource/database/mysql/persisted.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define DISABLED_EVENTS_FILE "disabled-events" /* In MARIA_PRIVATE_DIR; has no newline. */
 
-/* Returns the saved list, which the caller must free, or NULL if it is empty. */
+/* Returns the saved list, which the caller must free, or NULL if there is none. */
 static char *read_disabled_events(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE], *list = NULL;
-        size_t size = 0;
-        FILE *file = fopen(maria_private_path(s, DISABLED_EVENTS_FILE, path), "re");
+        char path[MARIA_PATH_SIZE], *list;
 
-        if (file == NULL)
-                return NULL;
-        if (getline(&list, &size, file) <= 0) {
-                free(list);
-                list = NULL;
-        }
-        fclose(file);
+        (void)file_read_all(maria_private_path(s, DISABLED_EVENTS_FILE, path), SSIZE_MAX, &list);
         return list;
 }
 
@@ -44,10 +38,9 @@ void mysqld_events_save_disabled(struct data_context *d, const char *list)
 static bool is_scheduler_wanted(struct data_context *d)
 {
         struct mysqld_persisted persisted;
-        char path[MARIA_PATH_SIZE];
 
-        text_format(path, sizeof(path), "%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
-        (void)mysqld_persisted_examine(path, (char *[]){NULL}, false, &persisted);
+        (void)mysqld_persisted_examine(PATH_FORMAT("%s/" MYSQLD_PERSISTED_FILE, d->settings.data),
+                                       (char *[]){NULL}, false, &persisted);
         return maria_get_engine(d)->config.event_scheduler && !persisted.disables_events;
 }
 

@@ -5,12 +5,12 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/package/unit.h"
 
-#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,10 +31,7 @@ enum data_step_result mysqld_report_failure(struct data_context *d, const char *
 /* The clone plugin copies neither the certificates and keys nor the persisted variables. */
 bool mysqld_is_node_file(const char *name)
 {
-        const char *extension = strrchr(name, '.');
-
-        return strcmp(name, MYSQLD_PERSISTED_FILE) == 0 ||
-               (extension != NULL && strcmp(extension, ".pem") == 0);
+        return strcmp(name, MYSQLD_PERSISTED_FILE) == 0 || text_ends_with(name, ".pem");
 }
 
 static bool remove_overriding_variables(struct data_context *d)
@@ -101,13 +98,9 @@ static void warn_if_unguarded(struct data_context *d)
 static void sync_last_binlog(const struct maria_config *c)
 {
         char path[BINLOG_PATH_SIZE];
-        int fd = binlog_find_newest(c->log_index, c->log_bin, path) == 0 ? open(path, O_RDONLY | O_CLOEXEC)
-                                                                         : -1;
 
-        if (fd == -1)
-                return;
-        (void)fsync(fd);
-        close(fd);
+        if (binlog_find_newest(c->log_index, c->log_bin, path) == 0)
+                (void)file_sync(path);
 }
 
 bool mysqld_prepare_start(struct data_context *d, char **ret_environment)

@@ -2,6 +2,8 @@
  * characters. */
 #include "resource/database/mysql/table_scan.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -40,18 +42,14 @@ static void scan_file(struct table_scan *s, const char *database, const char *fi
 static int scan_database(struct table_scan *s, int data, const char *database)
 {
         int fd = openat(data, database, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        DIR *dir = fd == -1 ? NULL : fdopendir(fd);
+        auto_closedir DIR *dir = fd == -1 ? NULL : fdopendir(fd);
 
         if (dir == NULL) {
-                int r = errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
-
-                if (fd != -1)
-                        close(fd);
-                return r;
+                cleanup_close(&fd);
+                return errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
         }
-        for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+        for (const struct dirent *e; (e = directory_next(dir));)
                 scan_file(s, database, e->d_name);
-        closedir(dir);
         return 0;
 }
 
@@ -59,18 +57,17 @@ int mysqld_find_nontransactional_tables(const char *data, struct maria_table_cou
                                         size_t size)
 {
         struct table_scan s = {.tables = ret_tables, .names = names, .size = size};
-        DIR *dir = opendir(data);
+        auto_closedir DIR *dir = opendir(data);
         int r = 0;
 
         *ret_tables = (struct maria_table_counts){0};
         names[0] = '\0';
         if (dir == NULL)
                 return -errno;
-        for (const struct dirent *e; r == 0 && (e = readdir(dir)) != NULL;)
+        for (const struct dirent *e; r == 0 && (e = directory_next(dir));)
                 if (e->d_name[0] != '.' && e->d_name[0] != '#' &&
                     strcmp(e->d_name, "performance_schema") != 0 && strcmp(e->d_name, "lost+found") != 0)
                         r = scan_database(&s, dirfd(dir), e->d_name);
-        closedir(dir);
         if (ret_tables->on_disk > NAMES_LISTED_MAX)
                 text_format(names + s.used, size - s.used, " and %u more",
                             ret_tables->on_disk - NAMES_LISTED_MAX);

@@ -160,13 +160,11 @@ static rlim_t lower(rlim_t a, rlim_t b)
 /* systemd reduces a limit of open files to the kernel's maximum. */
 static rlim_t get_hard_limit(size_t i, rlim_t otherwise)
 {
-        char text[32] = "";
         rlim_t wanted = get_limit(limits[i].name, "", otherwise);
 
-        if (limits[i].resource != RLIMIT_NOFILE ||
-            file_read("/proc/sys/fs/nr_open", text, sizeof(text) - 1) <= 0)
+        if (limits[i].resource != RLIMIT_NOFILE)
                 return wanted;
-        return lower(wanted, (rlim_t)strtoull(text, NULL, 10));
+        return lower(wanted, (rlim_t)file_read_number("/proc/sys/fs/nr_open", (long long)wanted));
 }
 
 static void raise_hard_limits(void)

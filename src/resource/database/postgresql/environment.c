@@ -3,6 +3,7 @@
 #include "resource/database/postgresql/environment.h"
 #include "resource/database/postgresql/config/settings.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/database/package/unit.h"
 
@@ -55,7 +56,7 @@ char *const *pg_build_environment(const struct data_context *d, bool for_postmas
                 free(variables.item[--variables.count]);
         text_format(path, sizeof(path), "%.*s/environment", (int)(slash - pg->install.config),
                     pg->install.config);
-        if (strncmp(path, "/etc/", strlen("/etc/")) == 0)
+        if (text_starts_with(path, "/etc/"))
                 pg_conf_read_variables(&file, path);
         for (size_t i = 0; i < file.count; i++)
                 add_variable(file.entry[i].name, file.entry[i].value);

@@ -296,8 +296,7 @@ static bool has_server_process(const char *data)
 
 static void watch_server_exit(struct data_context *d, pid_t pid)
 {
-        if (d->wakeup_fd != -1)
-                close(d->wakeup_fd);
+        cleanup_close(&d->wakeup_fd);
         d->wakeup_fd = pid == 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
 }
 

@@ -506,15 +506,11 @@ const char *pg_name_list_format(const struct pg_name_list *names, char to[static
 /* Builds the path of `file` in the data directory. */
 char *pg_data_path(const struct data_context *d, const char *file, char to[static PG_PATH_SIZE]);
 /* Builds the path of a sibling of the data directory, by appending "." and `suffix` to the directory's
- * path. */
-char *pg_sibling_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE]);
-/* Like pg_sibling_path(), but uses the directory of the state file if nothing can be created next to the data
- * directory. */
+ * path. Uses the directory of the state file if nothing can be created next to the data directory. */
 char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,
                                char to[static PG_PATH_SIZE]);
 /* Returns true only if the file is known not to exist. */
 bool pg_is_file_absent(const char *path);
-int pg_fsync_parent(const char *path);
 int pg_touch_file(const char *path);
 int pg_make_directory(const char *path);
 int pg_copy_file(const char *from, const char *to);

@@ -2,6 +2,7 @@
 #include "resource/database/postgresql/config/settings.h"
 
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
@@ -48,14 +49,12 @@ static void read_startup_error(const struct data_context *d, char *to, size_t si
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char text[LOG_TAIL_BYTES + 1], *at = text, *line;
-        int fd = open(pg->install.log, O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(pg->install.log, O_RDONLY | O_CLOEXEC);
         off_t end = get_file_size(pg->install.log), start = end - LOG_TAIL_BYTES > pg->log_start_offset
                                                                     ? end - LOG_TAIL_BYTES
                                                                     : pg->log_start_offset;
         ssize_t n = fd == -1 ? 0 : pread(fd, text, LOG_TAIL_BYTES, start);
 
-        if (fd != -1)
-                close(fd);
         text[n > 0 ? n : 0] = '\0';
         text_copy(to, size, "");
         while ((line = strsep(&at, "\n")) != NULL) {
@@ -149,12 +148,9 @@ static enum data_step_result handle_start_failure(struct data_context *d)
 /* Rotates a large log file, keeping one old file. Files in /var/log are left to the system. */
 static void rotate_log(const struct pg_engine *pg)
 {
-        char old[sizeof(pg->install.log) + 4];
-
         if (text_starts_with(pg->install.log, "/var/log/") || get_file_size(pg->install.log) < LOG_SIZE_MAX)
                 return;
-        text_format(old, sizeof(old), "%s.1", pg->install.log);
-        (void)rename(pg->install.log, old);
+        (void)rename(pg->install.log, PATH_FORMAT("%s.1", pg->install.log));
 }
 
 /* Prepares the data directory for a start as a standby. Such a start would destroy the contents of UNLOGGED
@@ -408,8 +404,8 @@ bool pg_is_shutdown_complete(const struct data_context *d)
                       sizeof(children) - 1) < 0)
                 return false;
         while ((child = strsep(&at, " ")) != NULL) {
-                ssize_t n = file_read(PATH_FORMAT("/proc/%d/cmdline", atoi(child)), title, sizeof(title) - 1);
-                title[n > 0 ? n : 0] = '\0';
+                ssize_t n =
+                        file_read_text(PATH_FORMAT("/proc/%d/cmdline", atoi(child)), title, sizeof(title));
                 if ((n < 0 && n != -ENOENT && n != -ESRCH) || strstr(title, "walsender") != NULL)
                         return false;
         }

@@ -6,11 +6,11 @@
  * runs mariabackup against the running server and sends the output, encrypted and authenticated with the
  * shared secret. Neither side needs a login on the other machine or an additional port. */
 #include "resource/database/mariadb/clone/transfer.h"
-#include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/upgrade.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -30,19 +30,15 @@
 
 bool maria_clone_needs_position(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s/" BINLOG_POSITION_FILE, s->data);
-        return access(path, F_OK) == 0;
+        return access(PATH_FORMAT("%s/" BINLOG_POSITION_FILE, s->data), F_OK) == 0;
 }
 
 bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *ret_position)
 {
-        char path[MARIA_PATH_SIZE], text[GTID_TEXT_SIZE * 2] = "";
+        char text[GTID_TEXT_SIZE * 2] = "";
 
         *ret_position = (struct gtid_set){0};
-        text_format(path, sizeof(path), "%s/" BINLOG_POSITION_FILE, s->data);
-        if (file_read(path, text, sizeof(text) - 1) <= 0)
+        if (file_read(PATH_FORMAT("%s/" BINLOG_POSITION_FILE, s->data), text, sizeof(text) - 1) <= 0)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
         char *tab = strrchr(text, '\t'); /* The fields are file, offset and GTIDs. */
@@ -51,10 +47,7 @@ bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *r
 
 bool maria_clone_may_have_duplicates(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
-
-        text_format(path, sizeof(path), "%s/" BINLOG_POSITION_FILE_V11, s->data);
-        return access(path, F_OK) == 0;
+        return access(PATH_FORMAT("%s/" BINLOG_POSITION_FILE_V11, s->data), F_OK) == 0;
 }
 
 void maria_clone_remove_metadata(const struct data_settings *s)
@@ -63,16 +56,13 @@ void maria_clone_remove_metadata(const struct data_settings *s)
                 BINLOG_POSITION_FILE,     "xtrabackup_checkpoints",       "xtrabackup_info",
                 BINLOG_POSITION_FILE_V11, "mariadb_backup_checkpoints",   "mariadb_backup_info",
                 "backup-my.cnf",          "xtrabackup_binlog_pos_innodb", "xtrabackup_slave_info"};
-        char path[MARIA_PATH_SIZE];
 
         maria_upgrade_record_backup_release(s);
-        for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
-                text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
-                unlink(path);
-        }
+        for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+                unlink(PATH_FORMAT("%s/%s", s->data, files[i]));
         /* Make the deletion durable. If the position file reappeared after a power failure, haven would reset
          * the server to that old position. */
-        (void)maria_dir_sync(s->data);
+        (void)file_sync(s->data);
 }
 
 /* The replica's side. */
@@ -165,7 +155,7 @@ static bool ensure_position_file(const struct data_settings *s)
         maria_private_path(s, "new", new);
         maria_private_path(s, "new/" BINLOG_POSITION_FILE, name);
         if (rename(maria_private_path(s, "new/" BINLOG_POSITION_FILE_V11, name_11), name) == 0)
-                (void)maria_dir_sync(new);
+                (void)file_sync(new);
         return access(name, F_OK) == 0;
 }
 
@@ -251,8 +241,7 @@ static void record_version_mismatch(struct data_context *d)
         copy_last_line(d->job.output_tail, m->version_mismatch.why);
         m->version_mismatch.owner = d->desired.owner;
         m->version_mismatch.program = backup_program_ctime(d);
-        data_log_event(d, "cannot copy the data from %s: %s", d->settings.node[d->desired.owner].name,
-                       m->version_mismatch.why);
+        data_log_event(d, "cannot copy the data from %s: %s", data_primary_name(d), m->version_mismatch.why);
 }
 
 /* Returns true if the last copy was too new for the local MariaDB release. Another transfer would be useless

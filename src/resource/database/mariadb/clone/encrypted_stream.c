@@ -2,24 +2,16 @@
 #include "resource/database/mariadb/clone/encrypted_stream.h"
 
 #include "base/io.h"
+#include "base/net/socket.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #define ENCRYPTED_CHUNK_SIZE  (STREAM_CHUNK_SIZE + crypto_secretstream_xchacha20poly1305_ABYTES)
 #define ERROR_SERVER_SHUTDOWN 1053 /* MariaDB's error "server shutdown in progress". */
 #define HELLO_RANDOM_BYTES    18
-
-static void set_socket_timeout(int fd, int seconds)
-{
-        struct timeval t = {.tv_sec = seconds};
-
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &t, sizeof(t));
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &t, sizeof(t));
-}
 
 static void derive_key(const char *secret, const uint8_t hello[static STREAM_HELLO_SIZE],
                        uint8_t key[static crypto_secretstream_xchacha20poly1305_KEYBYTES])
@@ -35,7 +27,7 @@ bool maria_stream_init_sender(struct maria_stream *s, int fd, const char *secret
         uint8_t header[crypto_secretstream_xchacha20poly1305_HEADERBYTES];
 
         s->fd = fd;
-        set_socket_timeout(fd, STREAM_TIMEOUT_S);
+        (void)socket_set_timeout(fd, span_s(STREAM_TIMEOUT_S));
         if (io_recv_all(fd, hello, sizeof(hello)) < 0)
                 return false;
         derive_key(secret, hello, key);
@@ -71,7 +63,7 @@ bool maria_stream_init_receiver(struct maria_stream *s, int fd, const char *secr
         unsigned long long n = 0;
 
         s->fd = fd;
-        set_socket_timeout(fd, STREAM_TIMEOUT_S);
+        (void)socket_set_timeout(fd, span_s(STREAM_TIMEOUT_S));
         derive_key(secret, hello, key);
         return recv(fd, greeting, sizeof(greeting), MSG_DONTWAIT) == sizeof(greeting) &&
                crypto_secretstream_xchacha20poly1305_init_pull(&s->state, greeting, key) == 0 &&

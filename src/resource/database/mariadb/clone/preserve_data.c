@@ -8,7 +8,10 @@
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/replication/binlog.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -75,7 +78,7 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
                 log, &surplus,
                 maria_make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
         if (r == 0)
-                r = maria_dir_sync(maria_private_path(&d->settings, "", prefix));
+                r = file_sync(maria_private_path(&d->settings, "", prefix));
         if (r != 0) {
                 data_set_status(d, "cannot save the end of the binary log to %s before crash recovery: %s",
                                 path, data_error_text(-r));
@@ -85,7 +88,7 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
         data_log_event(
                 d,
                 "the binary log %s transactions that %s does not have; they are saved in %s (read that file with mariadb-binlog)",
-                parsed ? "ends with" : "might end with", d->settings.node[d->desired.owner].name, path);
+                parsed ? "ends with" : "might end with", data_primary_name(d), path);
         return true;
 }
 
@@ -128,12 +131,11 @@ void maria_mark_old_data_redundant(const struct data_settings *s)
 
 static bool is_old_data_redundant(const struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE], valid[DATA_TEXT_SIZE], found[DATA_TEXT_SIZE] = "";
+        char path[MARIA_PATH_SIZE], valid[DATA_TEXT_SIZE];
 
         format_redundancy_record(d->desired.choice, valid);
-        return file_read(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path), found,
-                         sizeof(found) - 1) > 0 &&
-               strcmp(found, valid) == 0;
+        return file_has_content(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path), valid,
+                                strlen(valid));
 }
 
 static void remove_old_external_binlogs(const struct data_settings *s)
@@ -162,7 +164,7 @@ bool maria_preserve_old_data(struct data_context *d)
                 data_set_status(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
                 return false;
         }
-        (void)maria_dir_sync(maria_private_path(&d->settings, "", prefix));
+        (void)file_sync(maria_private_path(&d->settings, "", prefix));
         data_log_event(
                 d,
                 "renamed %s to %s, because it might contain data that no other node has; delete the renamed directory when you no longer need that data",
@@ -200,58 +202,55 @@ static int make_preserved_binlog_directory(const char *base, const char *preserv
                 return -errno;
         if (mkdir(target, 0700) == -1 && errno != EEXIST)
                 return -errno;
-        return maria_dir_sync(preserved);
+        return file_sync(preserved);
 }
 
 int maria_preserve_external_logs(const struct maria_config *c, const char *preserved)
 {
-        char directory[DATA_PATH_SIZE], target[MARIA_PATH_SIZE] = "", path[2 * MARIA_PATH_SIZE];
+        char directory[DATA_PATH_SIZE], target[MARIA_PATH_SIZE] = "";
         const char *name = maria_split_path(c->log_bin, directory, sizeof(directory));
-        DIR *dir = opendir(directory);
+        auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
         if (dir == NULL && errno != ENOENT)
                 return -errno;
-        for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
+        for (const struct dirent *e; dir != NULL && r == 0 && (e = directory_next(dir));) {
                 if (!is_file_of_log(e->d_name, name))
                         continue;
                 if (target[0] == '\0')
                         r = make_preserved_binlog_directory(c->log_bin, preserved, target);
-                text_format(path, sizeof(path), "%s/%s", target, e->d_name);
-                if (r == 0 && renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1)
+                if (r == 0 &&
+                    renameat(dirfd(dir), e->d_name, AT_FDCWD, PATH_FORMAT("%s/%s", target, e->d_name)) == -1)
                         r = -errno;
         }
-        if (dir != NULL)
-                closedir(dir);
-        if (r == 0 && target[0] != '\0' && (r = maria_dir_sync(target)) == 0)
-                r = maria_dir_sync(directory);
+        if (r == 0 && target[0] != '\0' && (r = file_sync(target)) == 0)
+                r = file_sync(directory);
         if (r != 0)
                 return r;
         /* Delete the index, because all files that it lists have been moved. */
         if (unlink(c->log_index) == -1)
                 return errno == ENOENT ? 0 : -errno;
         maria_split_path(c->log_index, directory, sizeof(directory));
-        return maria_dir_sync(directory);
+        return file_sync(directory);
 }
 
 bool maria_preserve_relay_log(struct data_context *d)
 {
-        char prefix[MARIA_PATH_SIZE], preserved[MARIA_PATH_SIZE], path[2 * MARIA_PATH_SIZE];
-        DIR *dir = opendir(d->settings.data);
+        char prefix[MARIA_PATH_SIZE], preserved[MARIA_PATH_SIZE];
+        auto_closedir DIR *dir = opendir(d->settings.data);
         int r = dir == NULL ? -errno : 0;
 
         maria_make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), preserved);
-        for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
-                text_format(path, sizeof(path), "%s/%s", preserved, e->d_name);
-                if (maria_is_relay_file(e->d_name) && ((mkdir(preserved, 0700) == -1 && errno != EEXIST) ||
+        for (const struct dirent *e; dir != NULL && r == 0 && (e = directory_next(dir));) {
+                const char *path = PATH_FORMAT("%s/%s", preserved, e->d_name);
+
+                if (maria_is_relay_file(e->d_name) && (directory_create(preserved, 0700) != 0 ||
                                                        renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1))
                         r = -errno;
         }
-        if (dir != NULL)
-                closedir(dir);
         if (r != 0)
                 data_set_status(d, "cannot move the relay log to %s: %s", preserved, data_error_text(-r));
-        else if (maria_dir_sync(preserved) == 0)
+        else if (file_sync(preserved) == 0)
                 data_log_event(d, "the relay log that could not be applied is saved in %s", preserved);
         return r == 0;
 }

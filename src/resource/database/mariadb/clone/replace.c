@@ -4,11 +4,13 @@
  * DATA/.haven/before (or to found-TIME, if they never belonged to this group), and the copy is moved into
  * DATA. The file DATA/.haven/replace records which move is in progress, so that it can be resumed after a
  * crash. */
-#include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/saved_state.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -28,23 +30,19 @@
 /* Moves all entries of `from` to `to`, except those that are not part of a database. */
 static int move_directory_entries(const char *from, const char *to)
 {
-        char old[MARIA_PATH_SIZE], new[MARIA_PATH_SIZE];
-        DIR *dir = opendir(from);
+        auto_closedir DIR *dir = opendir(from);
         int r = 0;
 
         if (dir == NULL)
                 return -errno;
-        for (struct dirent *e; r == 0 && (e = readdir(dir)) != NULL;) {
+        for (const struct dirent *e; r == 0 && (e = directory_next(dir));) {
                 if (!maria_is_database_entry(e->d_name))
                         continue;
-                text_format(old, sizeof(old), "%s/%s", from, e->d_name);
-                text_format(new, sizeof(new), "%s/%s", to, e->d_name);
-                if (rename(old, new) == -1)
+                if (rename(PATH_FORMAT("%s/%s", from, e->d_name), PATH_FORMAT("%s/%s", to, e->d_name)) == -1)
                         r = -errno;
         }
-        closedir(dir);
-        (void)maria_dir_sync(to);
-        (void)maria_dir_sync(from);
+        (void)file_sync(to);
+        (void)file_sync(from);
         return r;
 }
 
@@ -81,7 +79,7 @@ static int continue_data_replacement(struct data_context *d)
         maria_clear_crash_markers(s);
         unlink(state);
         rmdir(new);
-        return maria_dir_sync(maria_private_path(s, "", state));
+        return file_sync(maria_private_path(s, "", state));
 }
 
 int maria_clone_resume_install(struct data_context *d)
@@ -146,8 +144,7 @@ enum data_step_result maria_install_copy(struct data_context *d)
 static enum data_step_result start_clone(struct data_context *d, const char *why)
 {
         struct maria_engine *m = maria_get_engine(d);
-        const char *owner =
-                d->desired.owner == DATA_NO_NODE ? "the primary" : d->settings.node[d->desired.owner].name;
+        const char *owner = d->desired.owner == DATA_NO_NODE ? "the primary" : data_primary_name(d);
 
         if (why != NULL && why != m->clone_reason)
                 text_copy(m->clone_reason, sizeof(m->clone_reason), why);

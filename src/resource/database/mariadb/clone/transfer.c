@@ -225,27 +225,20 @@ struct pending_connection {
         uint8_t hello[STREAM_HELLO_SIZE];
 };
 
-static void close_connection(struct pending_connection *c)
-{
-        if (c->fd != -1)
-                close(c->fd);
-        c->fd = -1;
-}
-
 /* Accepts a connection and sends the hello (encrypted_stream.h). With SO_RCVLOWAT, poll() reports the socket
  * as readable only when the sender's whole reply (STREAM_GREETING_SIZE bytes) has arrived. */
 static void accept_and_send_hello(int listening, struct pending_connection *c)
 {
         int enough = STREAM_GREETING_SIZE;
 
-        close_connection(c);
+        cleanup_close(&c->fd);
         c->fd = accept4(listening, NULL, NULL, SOCK_CLOEXEC);
         if (c->fd == -1)
                 return;
         maria_stream_make_hello(c->hello);
         setsockopt(c->fd, SOL_SOCKET, SO_RCVLOWAT, &enough, sizeof(enough));
         if (send(c->fd, c->hello, sizeof(c->hello), MSG_NOSIGNAL | MSG_DONTWAIT) != sizeof(c->hello))
-                close_connection(c);
+                cleanup_close(&c->fd);
 }
 
 /* Waits for the primary to connect and authenticate. Untrusted clients may connect too, because this is the
@@ -273,14 +266,14 @@ static void accept_primary_connection(int listening, const char *secret, struct 
                         if (maria_stream_init_receiver(s, callers[i].fd, secret, callers[i].hello, size))
                                 owner = &callers[i];
                         else
-                                close_connection(&callers[i]);
+                                cleanup_close(&callers[i].fd);
                 }
                 if (owner == NULL && fds[0].revents != 0)
                         accept_and_send_hello(listening, &callers[calls++ % PENDING_CONNECTIONS_MAX]);
         }
         for (struct pending_connection *c = callers; c < callers + PENDING_CONNECTIONS_MAX; c++)
                 if (c != owner)
-                        close_connection(c);
+                        cleanup_close(&c->fd);
         *ret_size = 0;
         for (unsigned i = 0; i < sizeof(size); i++)
                 *ret_size |= (uint64_t)size[i] << 8 * i;
@@ -308,7 +301,7 @@ static void remove_old_data(const char *data)
         if (unlink(path) == -1 && errno != ENOENT)
                 exit_with_error("cannot delete %s: %s", path, data_error_text(errno));
         text_format(path, sizeof(path), "%s/" PRIVATE_DIR, data);
-        (void)maria_dir_sync(path);
+        (void)file_sync(path);
         for (const struct dirent *e; (e = directory_next(dir));) {
                 if (strcmp(e->d_name, PRIVATE_DIR) == 0 || strcmp(e->d_name, "lost+found") == 0)
                         continue;
@@ -390,12 +383,9 @@ static unsigned read_backup_version(const char *directory, char release[static 3
         static const char *const names[] = {"mariadb_backup_info", "xtrabackup_info"};
         char text[4096];
 
-        for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-                ssize_t n = file_read(PATH_FORMAT("%s/%s", directory, names[i]), text, sizeof(text) - 1);
-                text[n < 0 ? 0 : n] = '\0';
-                if (n > 0)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+                if (file_read_text(PATH_FORMAT("%s/%s", directory, names[i]), text, sizeof(text)) > 0)
                         return parse_version(text, "server_version = ", release);
-        }
         return 0;
 }
 

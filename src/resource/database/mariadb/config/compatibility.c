@@ -5,6 +5,8 @@
 #include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/mariadb.h"
 
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -84,11 +86,9 @@ static bool has_other_nodes(const struct data_settings *s)
  * .isl file with the path. */
 static void find_external_tables(const struct data_settings *s, struct conflict_list *o)
 {
-        char pattern[MARIA_PATH_SIZE];
         glob_t found;
 
-        text_format(pattern, sizeof(pattern), "%s/*/*.isl", s->data);
-        if (glob(pattern, 0, NULL, &found) != 0)
+        if (glob(PATH_FORMAT("%s/*/*.isl", s->data), 0, NULL, &found) != 0)
                 return;
         text_format(
                 add_conflict(o), DATA_TEXT_SIZE,
@@ -161,20 +161,18 @@ static const char *describe_option_override(const char *name, const char *value,
                                               "rpl-semi-sync-source-enabled",
                                               "rpl-semi-sync-replica-enabled"};
 
-        for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
-                if (strcmp(name, kept[i]) == 0)
-                        return NULL;
-        for (size_t i = 0; i < ARRAY_SIZE(by_role); i++)
-                if (strcmp(name, by_role[i]) == 0)
-                        return "a value that depends on the node's role";
+        if (text_index(name, kept, ARRAY_SIZE(kept)) >= 0)
+                return NULL;
+        if (text_index(name, by_role, ARRAY_SIZE(by_role)) >= 0)
+                return "a value that depends on the node's role";
         if (strcmp(name, "server-id") == 0)
                 return "a random number";
         if (strcmp(name, "event-scheduler") == 0)
                 return is_option_on(configured) ? "OFF on replicas" : NULL;
         /* If the option files name the binary log or its index, haven passes the same path in its complete
          * form. That is not an override. */
-        if (strncmp(name, "log-bin", strlen("log-bin")) == 0 && configured != NULL &&
-            !is_option_on(configured) && !is_same_value(configured, "OFF"))
+        if (text_starts_with(name, "log-bin") && configured != NULL && !is_option_on(configured) &&
+            !is_same_value(configured, "OFF"))
                 return NULL;
         return value;
 }
@@ -215,7 +213,6 @@ static void print_changes_besides_options(struct data_context *d, const struct m
 {
         const struct data_settings *s = &d->settings;
         const char *address = maria_find_address_needing_dns(s, &maria_get_engine(d)->config);
-        char path[MARIA_PATH_SIZE];
 
         if (address != NULL)
                 printf("haven limits the server's DNS lookups to one second for each name server, so that a DNS outage does not stop replication. To avoid these lookups, add the nodes' "
@@ -228,8 +225,7 @@ static void print_changes_besides_options(struct data_context *d, const struct m
                        "create them, set log_bin_trust_function_creators = 1\n");
         if (is_option_on(maria_option_value(file, "server-audit-logging")))
                 printf("haven adds its own accounts to server_audit_excl_users if the audit log would otherwise record its periodic queries\n");
-        text_format(path, sizeof(path), "%s/master.info", s->data);
-        if (access(path, F_OK) == 0)
+        if (access(PATH_FORMAT("%s/master.info", s->data), F_OK) == 0)
                 printf("haven removes the server's own replication settings (CHANGE MASTER), so the server stops replicating from its present source\n");
         printf("haven creates the accounts " MARIA_SYNC_USER_PREFIX "NODE and " MARIA_ASYNC_USER_PREFIX
                "NODE for each node (only that node can use them), and the account '%s'@'localhost' if it does not exist\n",

@@ -2,6 +2,8 @@
  * replica can listen on a virtual IP before the node has that address. */
 #include "resource/database/mariadb/config/network.h"
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/text.h"
 #include "resource/database/mariadb/flavor.h"
 
@@ -129,18 +131,14 @@ bool maria_build_bind_address(const struct data_settings *s, const struct maria_
 
 static bool is_in_hosts_file(const struct ip *ip)
 {
-        FILE *file = fopen("/etc/hosts", "re");
+        auto_fclose FILE *file = file_open_stream("/etc/hosts");
         char line[1024], word[64];
         struct ip listed;
-        bool found = false;
 
-        if (file == NULL)
-                return false;
-        while (!found && fgets(line, sizeof(line), file) != NULL)
-                found = sscanf(line, "%63s", word) == 1 && ip_parse(word, &listed) == 0 &&
-                        ip_equal(&listed, ip);
-        fclose(file);
-        return found;
+        while (file != NULL && fgets(line, sizeof(line), file) != NULL)
+                if (sscanf(line, "%63s", word) == 1 && ip_parse(word, &listed) == 0 && ip_equal(&listed, ip))
+                        return true;
+        return false;
 }
 
 const char *maria_find_address_needing_dns(const struct data_settings *s, const struct maria_config *c)

@@ -3,6 +3,7 @@
 
 #include "base/child/run.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/mariadb/flavor.h"
@@ -202,7 +203,7 @@ static void append_to_option_list(struct option_parser *r, const char *line, boo
         o->value = value == NULL ? "ON" : text_sanitize(value);
         o->ignored = omitted;
         for (size_t i = 0; i < ARRAY_SIZE(filters); i++)
-                o->ignored |= strncmp(o->name, filters[i], strlen(filters[i])) == 0;
+                o->ignored |= text_starts_with(o->name, filters[i]);
 }
 
 static void parse_option_line(struct option_parser *r, char *line)
@@ -557,7 +558,7 @@ void maria_options_free(struct maria_file_options *options)
 
 static bool equals_prefixed_name(const char *option, const char *prefix, const char *name)
 {
-        return strncmp(option, prefix, strlen(prefix)) == 0 && strcmp(option + strlen(prefix), name) == 0;
+        return text_starts_with(option, prefix) && strcmp(option + strlen(prefix), name) == 0;
 }
 
 const char *maria_option_value(const struct maria_file_options *options, const char *name)

@@ -5,13 +5,14 @@
 #include "resource/database/mariadb/mariadb.h"
 
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -42,10 +43,9 @@ static bool is_name_character(char c)
  * text. */
 static void add_installed_plugins(struct maria_cmdline *o, const char *data, const char *file)
 {
-        char path[MARIA_PATH_SIZE], *table = malloc(PLUGIN_TABLE_SIZE_MAX);
+        auto_free char *table = NULL;
+        ssize_t n = file_read_all(PATH_FORMAT("%s/mysql/%s", data, file), PLUGIN_TABLE_SIZE_MAX, &table);
 
-        text_format(path, sizeof(path), "%s/mysql/%s", data, file);
-        ssize_t n = table == NULL ? 0 : file_read(path, table, PLUGIN_TABLE_SIZE_MAX);
         for (ssize_t end = 0, begin; end + 3 <= n; end++) {
                 if (memcmp(table + end, ".so", 3) != 0)
                         continue;
@@ -53,7 +53,6 @@ static void add_installed_plugins(struct maria_cmdline *o, const char *data, con
                         begin--;
                 add_plugin(o, table + begin, (size_t)(end + 3 - begin));
         }
-        free(table);
 }
 
 static char *const *build_shell_command(const struct data_context *d, const char *script, const char *program,

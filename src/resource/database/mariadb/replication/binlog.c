@@ -6,6 +6,7 @@
  * the file is in use. The second event lists the last transaction of each domain that precedes the file. */
 #include "resource/database/mariadb/replication/binlog.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -267,7 +268,7 @@ static int copy_range(int from, off_t at, off_t end, int to)
 int binlog_save_diverged_events(const char *path, const struct binlog_divergence *surplus, const char *to)
 {
         struct stat st = {0};
-        int source = open(path, O_RDONLY | O_CLOEXEC);
+        auto_close int source = open(path, O_RDONLY | O_CLOEXEC);
 
         if (source == -1)
                 return -errno;
@@ -279,7 +280,6 @@ int binlog_save_diverged_events(const char *path, const struct binlog_divergence
                 r = copy_range(source, surplus->first_offset, st.st_size, target);
         if (r == 0 && fsync(target) == -1)
                 r = -errno;
-        close(source);
         if (target != -1)
                 close(target);
         if (target != -1 && r != 0)
@@ -301,15 +301,12 @@ static off_t event_length(int fd, off_t offset)
 bool binlog_ends_at(const char *path, off_t offset, bool skip)
 {
         struct stat st;
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return false;
         off_t skipped = skip ? event_length(fd, offset) : 0;
         offset += skipped;
-        bool ends =
-                skipped >= 0 && fstat(fd, &st) == 0 && offset <= st.st_size &&
-                (offset + EVENT_HEADER_SIZE > st.st_size || offset + event_length(fd, offset) > st.st_size);
-        close(fd);
-        return ends;
+        return skipped >= 0 && fstat(fd, &st) == 0 && offset <= st.st_size &&
+               (offset + EVENT_HEADER_SIZE > st.st_size || offset + event_length(fd, offset) > st.st_size);
 }

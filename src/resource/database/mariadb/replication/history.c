@@ -7,7 +7,6 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/database/mariadb/directory.h"
 #include "resource/database/replace_data.h"
 
 #include <stdlib.h>
@@ -65,9 +64,8 @@ void maria_history_compare(struct data_context *d)
 
         if (m->history.compared == NULL || !m->state.responsive)
                 return;
-        ssize_t n = file_read(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path), saved,
-                              sizeof(saved) - 1);
-        saved[n < 0 ? 0 : n] = '\0';
+        ssize_t n = file_read_text(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path), saved,
+                                   sizeof(saved));
         bool same_primary = strtoul(saved, &forgotten, 10) == m->primary.server_id && n > 0;
         const struct gtid_comparison comparison = {.replica = m->history.compared,
                                                    .primary = m->primary.history,
@@ -133,7 +131,7 @@ enum data_step_result maria_history_advance_slave_position(struct data_context *
                         return DATA_STEP_PENDING;
         if (!m->state.slave.configured &&
             unlink(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path)) == 0)
-                (void)maria_dir_sync(maria_private_path(&d->settings, "", path));
+                (void)file_sync(maria_private_path(&d->settings, "", path));
         gtid_set_merge(&applied, &written);
         return maria_execute(m, "set global gtid_slave_pos = '%s'",
                              gtid_set_format(&applied, text, sizeof(text)))

@@ -6,6 +6,9 @@
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/replication/binlog.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/replace_data.h"
@@ -180,14 +183,14 @@ static void search_orphaned_relay_files(struct data_context *d, struct relay_sea
         char path[BINLOG_PATH_SIZE];
         struct binlog_end_state end;
         struct stat st;
-        DIR *dir = opendir(d->settings.data);
+        auto_closedir DIR *dir = opendir(d->settings.data);
 
         if (dir == NULL) {
                 text_format(s->read_error, sizeof(s->read_error), "%s: %s", d->settings.data,
                             strerror(errno));
                 return;
         }
-        for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        for (const struct dirent *e; (e = directory_next(dir));) {
                 if (!maria_is_relay_file(e->d_name))
                         continue;
                 text_format(path, sizeof(path), "%s/%s", d->settings.data, e->d_name);
@@ -199,7 +202,6 @@ static void search_orphaned_relay_files(struct data_context *d, struct relay_sea
                                 "MariaDB has lost its replication settings (master.info), so it does not apply the relay log file %s",
                                 path);
         }
-        closedir(dir);
 }
 
 static struct relay_search find_unapplied_transaction(struct data_context *d, const char *ignored)
@@ -399,8 +401,7 @@ bool maria_relay_prepare_discard(struct data_context *d)
                 return true;
         /* A replica that was connected with its asynchronous account (haven:follow:NODE) has acknowledged
          * nothing, so its relay log can be discarded safely. */
-        if (!m->relay_pending &&
-            strncmp(m->state.slave.user, MARIA_SYNC_USER_PREFIX, strlen(MARIA_SYNC_USER_PREFIX)) != 0)
+        if (!m->relay_pending && !text_starts_with(m->state.slave.user, MARIA_SYNC_USER_PREFIX))
                 return true;
         data_log_event(
                 d,

@@ -4,6 +4,7 @@
 #include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/saved_state.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/replace_data.h"
@@ -141,7 +142,7 @@ static enum data_step_result restart_sql_thread(struct data_context *d)
                 text_format(
                         why, sizeof(why),
                         "a transaction from %s conflicts with the data on this replica (check both nodes for writes made with sql_log_bin = 0): %s",
-                        d->settings.node[d->desired.owner].name, s->sql_error_text);
+                        data_primary_name(d), s->sql_error_text);
                 m->tables_differ = true;
                 return maria_clone_from_primary(d, why);
         }
@@ -150,8 +151,7 @@ static enum data_step_result restart_sql_thread(struct data_context *d)
                 m->sql_restarts++;
                 maria_execute(m, "start slave sql_thread");
         }
-        data_set_status(d, "cannot apply a transaction from %s: %s", d->settings.node[d->desired.owner].name,
-                        s->sql_error_text);
+        data_set_status(d, "cannot apply a transaction from %s: %s", data_primary_name(d), s->sql_error_text);
         return DATA_STEP_PENDING;
 }
 
@@ -163,14 +163,14 @@ static void describe_divergence(const struct data_context *d, char why[static DA
 
         text_format(why, DATA_TEXT_SIZE,
                     "replication cannot continue from GTID %s, which is not in the binary log of %s (%s)",
-                    gtid_set_format(&m->state.current_pos, here, 200),
-                    d->settings.node[d->desired.owner].name, m->state.slave.io_error_text);
+                    gtid_set_format(&m->state.current_pos, here, 200), data_primary_name(d),
+                    m->state.slave.io_error_text);
 }
 
 static enum data_step_result report_replicating(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        const char *owner = d->settings.node[d->desired.owner].name;
+        const char *owner = data_primary_name(d);
         const struct maria_slave_status *s = &m->state.slave;
 
         m->primary_was_promoted = false;
@@ -203,7 +203,7 @@ static enum data_step_result handle_io_thread_state(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         const struct maria_slave_status *s = &m->state.slave;
-        const char *owner = d->settings.node[d->desired.owner].name;
+        const char *owner = data_primary_name(d);
 
         switch (s->io_error) {
         case 0: break;
@@ -255,21 +255,17 @@ static void detect_table_differences(struct data_context *d)
                  * primary has crashed or was restored, not because the earlier copies were faulty. */
                 m->recent_clones = 0;
         }
-        if (m->recovery_id_differs &&
-            strncmp(m->primary.recovery_id, MARIA_RESTORED_ID_PREFIX, strlen(MARIA_RESTORED_ID_PREFIX)) == 0)
+        if (m->recovery_id_differs && text_starts_with(m->primary.recovery_id, MARIA_RESTORED_ID_PREFIX))
                 text_format(m->clone_reason, sizeof(m->clone_reason),
-                            "the data on %s was restored from a backup",
-                            d->settings.node[d->desired.owner].name);
-        else if (m->recovery_id_differs && strncmp(m->primary.recovery_id, MARIA_OUTSIDE_ID_PREFIX,
-                                                   strlen(MARIA_OUTSIDE_ID_PREFIX)) == 0)
+                            "the data on %s was restored from a backup", data_primary_name(d));
+        else if (m->recovery_id_differs && text_starts_with(m->primary.recovery_id, MARIA_OUTSIDE_ID_PREFIX))
                 text_format(m->clone_reason, sizeof(m->clone_reason),
-                            "the server on %s has run outside haven",
-                            d->settings.node[d->desired.owner].name);
+                            "the server on %s has run outside haven", data_primary_name(d));
         else if (m->recovery_id_differs)
                 text_format(
                         m->clone_reason, sizeof(m->clone_reason),
                         "non-transactional tables might differ from those on %s after a crash of the primary",
-                        d->settings.node[d->desired.owner].name);
+                        data_primary_name(d));
         else if (maria_has_crashed_tables(&d->settings))
                 text_copy(
                         m->clone_reason, sizeof(m->clone_reason),

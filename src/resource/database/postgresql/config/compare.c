@@ -112,7 +112,7 @@ static void report_differences(struct data_context *d, const struct config_snaps
         else
                 pg_set_warning(d, PG_WARN_CONFIG_MISMATCH,
                                "the configuration differs from that of the primary %s: %s",
-                               d->settings.node[d->desired.owner].name, pg_name_list_format(&names, text));
+                               data_primary_name(d), pg_name_list_format(&names, text));
         pg_get_engine(d)->readiness.compare_due =
                 data_now_ms() + (names.text[0] == '\0' ? RECHECK_IF_EQUAL_MS : RECHECK_IF_DIFFERENT_MS);
 }

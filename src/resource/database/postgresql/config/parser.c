@@ -2,8 +2,10 @@
  * server. */
 #include "resource/database/postgresql/config/parser.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -51,11 +53,9 @@ char *pg_conf_load_text(const char *path)
 
 int pg_conf_write_if_changed(const char *path, const char *text)
 {
-        char *old = pg_conf_load_text(path);
-        bool same = old != NULL && strcmp(old, text) == 0;
+        auto_free char *old = pg_conf_load_text(path);
 
-        free(old);
-        if (same)
+        if (old != NULL && strcmp(old, text) == 0)
                 return 0;
         int r = file_replace(path, text, strlen(text), 0600);
         return r == 0 ? 1 : r;
@@ -150,10 +150,7 @@ static void read_file(struct pg_conf *conf, const char *path, bool optional, int
 
 static int is_conf_file(const struct dirent *entry)
 {
-        size_t n = strlen(entry->d_name);
-
-        return entry->d_name[0] != '.' && entry->d_type != DT_DIR && n > 5 &&
-               strcmp(entry->d_name + n - 5, ".conf") == 0;
+        return entry->d_name[0] != '.' && entry->d_type != DT_DIR && text_ends_with(entry->d_name, ".conf");
 }
 
 static int compare_by_name(const struct dirent **a, const struct dirent **b)
@@ -165,12 +162,10 @@ static void read_directory(struct pg_conf *conf, const char *directory, int dept
 {
         struct dirent **names = NULL;
         int n = scandir(directory, &names, is_conf_file, compare_by_name);
-        char path[PATH_MAX];
 
         conf->incomplete |= n == -1;
         for (int i = 0; i < n; i++) {
-                text_format(path, sizeof(path), "%s/%s", directory, names[i]->d_name);
-                read_file(conf, path, false, depth);
+                read_file(conf, PATH_FORMAT("%s/%s", directory, names[i]->d_name), false, depth);
                 free(names[i]);
         }
         free(names);
@@ -216,20 +211,12 @@ bool pg_conf_is_role_parameter(const char *name)
                strcmp(name, "primary_slot_name") == 0 || strcmp(name, PG_SYNC_SLOTS_PARAMETER) == 0;
 }
 
-static bool is_legacy_haven_parameter(const char *name)
-{
-        return text_index(name, legacy_names, ARRAY_SIZE(legacy_names)) >= 0;
-}
-
 void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
 {
-        char path[PATH_MAX];
-
         pg_conf_free(conf);
         read_file(conf, file, false, 0);
         size_t first = conf->count;
-        text_format(path, sizeof(path), "%s/" PG_AUTO_CONF_FILE, data);
-        read_file(conf, path, true, 0);
+        read_file(conf, PATH_FORMAT("%s/" PG_AUTO_CONF_FILE, data), true, 0);
         conf->digest += conf->incomplete;
         for (size_t i = first; i < conf->count; i++)
                 conf->legacy |= strcmp(conf->entry[i].name, "hba_file") == 0 &&
@@ -238,8 +225,9 @@ void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
                 struct pg_conf_entry *e = &conf->entry[i];
 
                 e->in_auto_conf = true;
-                e->obsolete = pg_conf_is_role_parameter(e->name) ||
-                              (conf->legacy && is_legacy_haven_parameter(e->name));
+                e->obsolete =
+                        pg_conf_is_role_parameter(e->name) ||
+                        (conf->legacy && text_index(e->name, legacy_names, ARRAY_SIZE(legacy_names)) >= 0);
         }
 }
 

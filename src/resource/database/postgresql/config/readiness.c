@@ -2,6 +2,7 @@
  * server. */
 #include "resource/database/postgresql/config/settings.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -74,15 +75,14 @@ static bool is_listening(const struct data_context *d, const struct ip *ip)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, pg_get_engine(d)->postmaster.port, &address);
-        int fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
+        auto_close int fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int one = 1;
 
         if (fd == -1)
                 return true;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
         setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
-        bool listening = bind(fd, (struct sockaddr *)&address, size) == -1;
-        close(fd);
-        return listening;
+        return bind(fd, (struct sockaddr *)&address, size) == -1;
 }
 
 static bool find_unbound_address(const struct data_context *d, char to[static IP_TEXT_SIZE])

@@ -4,6 +4,7 @@
 
 #include "base/child/run.h"
 #include "base/file.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
@@ -27,9 +28,7 @@ struct memory_stream {
 
 static FILE *open_memory_stream(struct memory_stream *t)
 {
-        t->file = open_memstream(&t->bytes, &t->size);
-        if (t->file == NULL)
-                abort();
+        t->file = memory_stream_open(&t->bytes, &t->size);
         return t->file;
 }
 
@@ -481,7 +480,7 @@ bool pg_create_standby_signal(const struct data_context *d)
 /* The format is HOST:PORT:DATABASE:USER:PASSWORD; a colon or backslash in a field is escaped. */
 bool pg_passfile_write(struct data_context *d)
 {
-        char text[2 * DATA_SECRET_SIZE + 64], had[sizeof(text)];
+        char text[2 * DATA_SECRET_SIZE + 64];
         size_t n = text_format(text, sizeof(text), "*:*:*:%s:", PG_REPLICATION_USER);
         const char *path = pg_get_engine(d)->install.passfile;
 
@@ -491,7 +490,7 @@ bool pg_passfile_write(struct data_context *d)
                 text[n++] = *c;
         }
         text[n++] = '\n';
-        if (file_read(path, had, sizeof(had)) == (ssize_t)n && memcmp(had, text, n) == 0)
+        if (file_has_content(path, text, n))
                 return true;
         int r = file_replace(path, text, n, 0600);
         if (r != 0)

@@ -108,14 +108,13 @@ PGconn *pg_connect_to_primary(struct data_context *d, bool replication, char *wh
  * segment. */
 static uint32_t find_local_timeline(const struct data_context *d, uint64_t position, uint64_t segment_size)
 {
-        char path[DATA_PATH_SIZE + 16], piece[17];
+        char piece[17];
         uint32_t timeline = 1;
         uint64_t segment = (position - 1) / segment_size, each = 0x100000000 / segment_size;
 
-        text_format(path, sizeof(path), "%s/pg_wal", d->settings.data);
         text_format(piece, sizeof(piece), "%08X%08X", (unsigned int)(segment / each),
                     (unsigned int)(segment % each));
-        auto_closedir DIR *wal = opendir(path);
+        auto_closedir DIR *wal = opendir(PATH_FORMAT("%s/pg_wal", d->settings.data));
         for (const struct dirent *entry; (entry = directory_next(wal));) {
                 char digits[9];
 
@@ -454,7 +453,7 @@ static enum pg_compare_result compare_histories(struct data_context *d, PGconn *
 
 static enum pg_compare_result check_divergence(struct data_context *d)
 {
-        const char *name = d->settings.node[d->desired.owner].name;
+        const char *name = data_primary_name(d);
         char why[DATA_TEXT_SIZE];
         PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         auto_pqclear PGresult *r =

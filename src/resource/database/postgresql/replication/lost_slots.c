@@ -1,6 +1,7 @@
 /* Keeps the record of the logical slots that the primary should have (lost_slots.h). */
 #include "resource/database/postgresql/replication/lost_slots.h"
 
+#include "base/directory.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -26,7 +27,7 @@ static void save_names(const struct data_context *d, const char *lines)
         if (lines[0] != '\0')
                 r = pg_conf_write_if_changed(path, lines);
         else
-                r = unlink(path) == 0 ? pg_fsync_parent(path) : errno == ENOENT ? 0 : -errno;
+                r = unlink(path) == 0 ? directory_sync_parent(path) : errno == ENOENT ? 0 : -errno;
         if (r < 0)
                 log_error("cannot update %s: %s", path, data_error_text(-r));
 }

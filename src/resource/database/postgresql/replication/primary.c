@@ -75,12 +75,11 @@ static void await_promotion(struct data_context *d)
                 "from pg_stat_activity where backend_type = 'startup' limit 1)";
         struct pg_engine *pg = pg_get_engine(d);
         uint64_t now = data_now_ms(), until = now + PROMOTION_WAIT_MS, wake = now;
-        char path[DATA_PATH_SIZE + 32];
         bool writes = false;
 
-        text_format(path, sizeof(path), "%s/standby.signal", d->settings.data);
         while (!writes && (now = data_now_ms()) < until) {
-                if (access(path, F_OK) == -1 && pg_unlogged_remove_stash(d))
+                if (access(PATH_FORMAT("%s/standby.signal", d->settings.data), F_OK) == -1 &&
+                    pg_unlogged_remove_stash(d))
                         pg_create_standby_signal(d);
                 auto_pqclear PGresult *r = pg_select(pg->conn, sql);
                 writes = r != NULL && pg_get_string(r, 0, 0)[0] == 'f';

@@ -4,6 +4,7 @@
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
@@ -56,7 +57,7 @@ bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
 /* Lists the tables in all tablespaces, and the WAL segments. The caller frees the list with globfree(). */
 static void list_table_and_wal_files(const struct data_context *d, glob_t *ret_paths)
 {
-        char data[2 * DATA_PATH_SIZE], pattern[2 * DATA_PATH_SIZE + 64], tablespaces[32];
+        char data[2 * DATA_PATH_SIZE], tablespaces[32];
         size_t n = 0;
 
         for (const char *c = d->settings.data; *c != '\0'; c++) {
@@ -71,10 +72,9 @@ static void list_table_and_wal_files(const struct data_context *d, glob_t *ret_p
                     pg_get_engine(d)->install.version);
         const char *const parts[] = {"base", tablespaces, "pg_wal/0???????????????????????"};
         *ret_paths = (glob_t){0};
-        for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
-                text_format(pattern, sizeof(pattern), "%s/%s", data, parts[i]);
-                (void)glob(pattern, GLOB_NOSORT | (i == 0 ? 0 : GLOB_APPEND), NULL, ret_paths);
-        }
+        for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+                (void)glob(PATH_FORMAT("%s/%s", data, parts[i]), GLOB_NOSORT | (i == 0 ? 0 : GLOB_APPEND),
+                           NULL, ret_paths);
 }
 
 static int add_file_size(const char *path, const struct stat *st, int type, struct FTW *where)

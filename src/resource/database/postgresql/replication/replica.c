@@ -34,7 +34,7 @@ static void choose_resync_method(struct data_context *d, bool can_rewind)
 static enum data_step_result check_and_handle_divergence(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        const char *owner = d->settings.node[d->desired.owner].name;
+        const char *owner = data_primary_name(d);
 
         if (data_now_ms() < pg->divergence_check_due)
                 return DATA_STEP_PENDING;
@@ -121,7 +121,7 @@ enum data_step_result pg_follow(struct data_context *d)
             d->observed.data ==
                     DATA_REPLICA_VERIFIED) /* A synchronous replica has the same data as the primary. */
                 pg_remove_marker(d, PG_MARKER_UNREPLICATED_DATA);
-        text_format(text, sizeof(text), "replicating from %s", d->settings.node[d->desired.owner].name);
+        text_format(text, sizeof(text), "replicating from %s", data_primary_name(d));
         pg_set_status_with_warnings(d, text);
         return DATA_STEP_DONE;
 }

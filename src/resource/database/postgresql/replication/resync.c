@@ -187,16 +187,16 @@ static int rotate_old_directory(const char *old)
  * the name of an unfinished copy, and after a crash haven would delete it. Returns 0 or a negative errno. */
 static int swap_data_directories(const char *data, const char *made, const char *old)
 {
-        int r = rename(made, old) == 0 ? pg_fsync_parent(old) : -errno;
+        int r = rename(made, old) == 0 ? directory_sync_parent(old) : -errno;
 
         if (r == 0 && renameat2(AT_FDCWD, old, AT_FDCWD, data, RENAME_EXCHANGE) == 0)
-                return pg_fsync_parent(old);
+                return directory_sync_parent(old);
         /* The exchange failed, because there is no data directory yet or the file system does not support it.
          * Use separate renames instead. */
         if (r != 0 || rename(old, made) == -1 || (rename(data, old) == -1 && errno != ENOENT))
                 return r != 0 ? r : -errno;
         if (rename(made, data) == 0)
-                return pg_fsync_parent(old);
+                return directory_sync_parent(old);
         r = -errno;
         (void)rename(old, data);
         return r;

@@ -18,6 +18,7 @@
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -39,7 +40,7 @@ static void format_standby_name(const struct data_context *d, uint8_t node,
 
 static uint8_t find_node_for_standby(const struct data_context *d, const char *standby)
 {
-        return strncmp(standby, PG_STANDBY_PREFIX, strlen(PG_STANDBY_PREFIX)) == 0
+        return text_starts_with(standby, PG_STANDBY_PREFIX)
                        ? data_node_find(&d->settings, standby + strlen(PG_STANDBY_PREFIX))
                        : DATA_NO_NODE;
 }
@@ -327,7 +328,7 @@ static void append_user_sync_slots(const struct data_context *d, char *to, size_
                 for (char *c = slot; *c != '\0'; c++)
                         *c = (char)tolower((unsigned char)*c);
                 if (slot[0] != '\0' && slot[strspn(slot, "abcdefghijklmnopqrstuvwxyz0123456789_")] == '\0' &&
-                    strncmp(slot, PG_SLOT_PREFIX, strlen(PG_SLOT_PREFIX)) != 0 && n + strlen(slot) + 1 < size)
+                    !text_starts_with(slot, PG_SLOT_PREFIX) && n + strlen(slot) + 1 < size)
                         text_format(to + n, size - n, "%s%s", n == 0 ? "" : ",", slot);
         }
 }

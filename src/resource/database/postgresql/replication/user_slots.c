@@ -6,6 +6,7 @@
  * slot. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/directory.h"
 #include "base/text.h"
 #include "resource/database/postgresql/replication/lost_slots.h"
 
@@ -96,7 +97,7 @@ static void set_slot_marker(const struct data_context *d, const char *slot, cons
         for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
                 if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_slot_marker(d, slot, marks[i]) &&
                     unlink(slot_marker_path(d, slot, marks[i], path)) == 0)
-                        (void)pg_fsync_parent(path);
+                        (void)directory_sync_parent(path);
         if (mark != NULL && !has_slot_marker(d, slot, mark))
                 (void)pg_touch_file(slot_marker_path(d, slot, mark, path));
 }

@@ -1,8 +1,10 @@
 /* Chooses and checks the directories that receive a new copy of the PostgreSQL primary (layout.h). */
 #include "resource/database/postgresql/storage/layout.h"
 
+#include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -20,11 +22,6 @@
 
 enum { COLUMN_OID, COLUMN_NAME, COLUMN_LOCATION, COLUMN_BYTES };
 
-static const char *primary_name(const struct data_context *d)
-{
-        return d->settings.node[d->desired.owner].name;
-}
-
 static PGresult *query_tablespaces(struct data_context *d)
 {
         static const char sql[] =
@@ -36,7 +33,7 @@ static PGresult *query_tablespaces(struct data_context *d)
         PGresult *r = pg_query(conn, SIZE_QUERY_TIMEOUT_MS, sql, 0, NULL, NULL);
         pg_set_interrupt_fd(-1);
         if (r == NULL)
-                data_set_status(d, "cannot copy the data from the primary %s yet: %s", primary_name(d),
+                data_set_status(d, "cannot copy the data from the primary %s yet: %s", data_primary_name(d),
                                 conn == NULL ? why : "the primary did not report the size of its databases");
         PQfinish(conn);
         return r;
@@ -56,16 +53,13 @@ static int create_writable_directory(char *path, mode_t mode)
 static bool has_no_mounts(struct data_context *d)
 {
         char path[PG_PATH_SIZE];
-        DIR *dir = opendir(d->settings.data);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(d->settings.data);
         struct stat st;
         bool found = false;
 
-        while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
+        for (const struct dirent *entry; !found && (entry = directory_next(dir));)
                 found = entry->d_name[0] != '.' && lstat(pg_data_path(d, entry->d_name, path), &st) == 0 &&
                         S_ISDIR(st.st_mode) && pg_is_mount_point(path);
-        if (dir != NULL)
-                closedir(dir);
         if (found)
                 data_set_status(
                         d,
@@ -218,7 +212,7 @@ static bool has_enough_space(struct data_context *d, const char *disk, const str
         data_set_status(
                 d,
                 "not enough disk space to copy the data from %s: %llu MB are needed in %s, and %llu MB are free; free space on that file system%s%s%s",
-                primary_name(d), (unsigned long long)needed / 10 * 11 / 1000000, disk,
+                data_primary_name(d), (unsigned long long)needed / 10 * 11 / 1000000, disk,
                 (unsigned long long)left / 1000000, has_old ? ", or remove " : "", has_old ? old : "",
                 has_old ? " if you no longer need it" : "");
         return false;
@@ -261,22 +255,20 @@ static bool is_database_entry(const char *name)
 
 void pg_copy_symlinks_to_clone(const struct data_context *d)
 {
-        char made[PG_PATH_SIZE], target[PG_PATH_SIZE], link[2 * PG_PATH_SIZE];
-        DIR *dir = opendir(d->settings.data);
-        const struct dirent *entry;
+        char made[PG_PATH_SIZE], target[PG_PATH_SIZE];
+        auto_closedir DIR *dir = opendir(d->settings.data);
 
         if (dir == NULL)
                 return;
         pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
-        while ((entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; (entry = directory_next(dir));) {
                 ssize_t n = readlinkat(dirfd(dir), entry->d_name, target, sizeof(target));
 
                 if (n <= 0 || n == sizeof(target) || is_database_entry(entry->d_name))
                         continue;
                 target[n] = '\0';
-                text_format(link, sizeof(link), "%s/%s", made, entry->d_name);
-                (void)!symlink(target, link); /* If the copy already has this file, it takes precedence. */
+                /* If the copy already has this file, it takes precedence. */
+                (void)!symlink(target, PATH_FORMAT("%s/%s", made, entry->d_name));
         }
-        closedir(dir);
         (void)file_sync(made);
 }

@@ -2,7 +2,8 @@
  * a negative errno. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#include "base/file.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -23,7 +24,7 @@ char *pg_data_path(const struct data_context *d, const char *file, char to[stati
         return to;
 }
 
-char *pg_sibling_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE])
+static char *sibling_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE])
 {
         text_copy(to, DATA_PATH_SIZE, d->settings.data);
         size_t n = strlen(to);
@@ -37,7 +38,7 @@ char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,
 {
         char parent[PG_PATH_SIZE];
 
-        text_copy(parent, sizeof(parent), pg_sibling_path(d, suffix, to));
+        text_copy(parent, sizeof(parent), sibling_path(d, suffix, to));
         strrchr(parent, '/')[1] = '\0';
         if (access(to, F_OK) == -1 && access(parent, W_OK | X_OK) == -1)
                 text_format(to, PG_PATH_SIZE, "%.*s/%s",
@@ -51,38 +52,25 @@ bool pg_is_file_absent(const char *path)
         return access(path, F_OK) == -1 && errno == ENOENT;
 }
 
-int pg_fsync_parent(const char *path)
-{
-        char parent[PG_PATH_SIZE];
-
-        text_copy(parent, sizeof(parent), path);
-        strrchr(parent, '/')[1] = '\0';
-        return file_sync(parent);
-}
-
 int pg_touch_file(const char *path)
 {
-        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        auto_close int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
-        if (fd == -1)
-                return -errno;
-        int r = fsync(fd) == -1 ? -errno : 0;
-        close(fd);
-        return r != 0 ? r : pg_fsync_parent(path);
+        return fd == -1 || fsync(fd) == -1 ? -errno : directory_sync_parent(path);
 }
 
 int pg_make_directory(const char *path)
 {
         if (mkdir(path, 0700) == -1)
                 return errno == EEXIST ? 0 : -errno;
-        return pg_fsync_parent(path);
+        return directory_sync_parent(path);
 }
 
 int pg_copy_file(const char *from, const char *to)
 {
         char partial[PG_PATH_SIZE + 8];
         ssize_t n = -1;
-        int in = open(from, O_RDONLY | O_CLOEXEC);
+        auto_close int in = open(from, O_RDONLY | O_CLOEXEC);
 
         if (in == -1)
                 return -errno;
@@ -91,24 +79,20 @@ int pg_copy_file(const char *from, const char *to)
         while (out != -1 && (n = sendfile(out, in, NULL, 1 << 24)) > 0)
                 ;
         int r = n == -1 || fsync(out) == -1 || rename(partial, to) == -1 ? -errno : 0;
-        close(in);
-        if (out != -1)
-                close(out);
+        cleanup_close(&out);
         if (r != 0)
                 (void)unlink(partial);
-        return r != 0 ? r : pg_fsync_parent(to);
+        return r != 0 ? r : directory_sync_parent(to);
 }
 
 int pg_read_cluster_state(const struct data_context *d, uint32_t *ret_state, uint64_t *ret_checkpoint)
 {
         char path[PG_PATH_SIZE], head[CONTROL_CHECKPOINT_OFFSET + sizeof(*ret_checkpoint)];
-        int fd = open(pg_data_path(d, "global/pg_control", path), O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(pg_data_path(d, "global/pg_control", path), O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return -errno;
-        ssize_t n = pread(fd, head, sizeof(head), 0);
-        close(fd);
-        if (n != sizeof(head))
+        if (pread(fd, head, sizeof(head), 0) != sizeof(head))
                 return -EIO;
         memcpy(ret_state, head + CONTROL_STATE_OFFSET, sizeof(*ret_state));
         memcpy(ret_checkpoint, head + CONTROL_CHECKPOINT_OFFSET, sizeof(*ret_checkpoint));

@@ -82,23 +82,15 @@ char *pg_resolve_data_path(const struct data_context *d, const char *suffix, cha
         return to;
 }
 
-static bool is_inside_directory(const char *path, const char *directory)
-{
-        size_t n = strlen(directory);
-
-        return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
-}
-
 bool pg_is_inside_data_dir(const struct data_context *d, const char *path)
 {
         char data[PATH_MAX], resolved[PATH_MAX];
 
         if (realpath(d->settings.data, data) != NULL && realpath(path, resolved) != NULL)
-                return is_inside_directory(resolved, data);
+                return path_is_within(resolved, data);
         text_copy(data, sizeof(data), d->settings.data);
         trim_slashes(data);
-        return is_inside_directory(path, data) ||
-               is_inside_directory(path, pg_resolve_data_path(d, NULL, data));
+        return path_is_within(path, data) || path_is_within(path, pg_resolve_data_path(d, NULL, data));
 }
 
 static bool device_differs_from_parent(const char *path)
@@ -201,9 +193,8 @@ static char *build_state_path(const struct data_context *d, const char *name, ch
 
 static int read_recorded_path(const char *record, char to[static PG_PATH_SIZE])
 {
-        ssize_t n = file_read(record, to, PG_PATH_SIZE - 1);
+        ssize_t n = file_read_text(record, to, PG_PATH_SIZE);
 
-        to[n > 0 ? n : 0] = '\0';
         return n < 0 ? (int)n : to[0] == '/' ? 0 : -EBADMSG;
 }
 
@@ -244,15 +235,12 @@ static int read_linked_dir(const struct data_context *d, const char *name, struc
  * lost+found, the administrator's files, and the tablespace of another major version. */
 static bool entry_belongs_to_dir(const struct linked_dir *linked, const char *entry)
 {
-        static const char *const in_wal[] = {"archive_status", "summaries", "RECOVERYXLOG",
-                                             "RECOVERYHISTORY"};
         size_t digits = strspn(entry, DIGITS "ABCDEF");
 
         if (linked->prefix[0] != '\0')
                 return text_starts_with(entry, linked->prefix) && is_number(entry + strlen(linked->prefix));
-        for (size_t i = 0; i < ARRAY_SIZE(in_wal); i++)
-                if (strcmp(entry, in_wal[i]) == 0)
-                        return true;
+        if (TEXT_IS_ONE_OF(entry, "archive_status", "summaries", "RECOVERYXLOG", "RECOVERYHISTORY"))
+                return true;
         return (digits == 24 && (entry[digits] == '\0' || entry[digits] == '.')) ||
                (digits == 8 && strcmp(entry + digits, ".history") == 0) ||
                text_starts_with(entry, "xlogtemp.") || text_starts_with(entry, "pgsql_tmp.haven-");
@@ -321,12 +309,12 @@ static int finish_move(struct linked_dir *linked, const char *to)
                 r = -errno;
         if (r != 0) {
                 if (move_files(linked, to, linked->target) == 0 && unlink(linked->journal) == 0)
-                        (void)pg_fsync_parent(linked->journal);
+                        (void)directory_sync_parent(linked->journal);
                 return r;
         }
-        r = pg_fsync_parent(linked->link);
+        r = directory_sync_parent(linked->link);
         if (r == 0)
-                r = pg_fsync_parent(linked->journal);
+                r = directory_sync_parent(linked->journal);
         if (r == 0 && find_alt_dir_suffix(linked->target) != NULL)
                 (void)rmdir(linked->target);
         text_copy(linked->target, sizeof(linked->target), to);
@@ -353,7 +341,7 @@ static int move_linked_dir(struct linked_dir *linked, const char *to)
 
         if (r != 0)
                 return r;
-        r = symlink(to, linked->journal) == 0 ? pg_fsync_parent(linked->journal) : -errno;
+        r = symlink(to, linked->journal) == 0 ? directory_sync_parent(linked->journal) : -errno;
         if (r == 0)
                 r = finish_move(linked, to);
         if (r != 0 && find_alt_dir_suffix(to) != NULL && !has_unfinished_move(linked))

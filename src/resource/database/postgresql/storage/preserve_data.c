@@ -9,7 +9,11 @@
  * files and the WAL that the primary lacks are saved. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -71,7 +75,7 @@ void pg_remove_marker(const struct data_context *d, enum pg_marker mark)
          * file. */
         if (!pg_is_file_absent(pg_data_path(d, marker_files[mark], path)) && unlink(path) == 0 &&
             mark != PG_MARKER_PROMOTING)
-                (void)pg_fsync_parent(path);
+                (void)directory_sync_parent(path);
 }
 
 bool pg_has_run_unmanaged(const struct data_context *d)
@@ -93,61 +97,51 @@ bool pg_may_have_unreplicated_data(const struct data_context *d)
 bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork)
 {
         char wal[PG_PATH_SIZE];
-        DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         struct pg_wal_segment segment;
         bool found = fork == UINT64_MAX;
 
-        while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
+        for (const struct dirent *entry; !found && (entry = directory_next(dir));)
                 found = pg_wal_read_segment_info(wal, entry->d_name, &segment) && segment.start <= fork &&
                         fork < segment.start + segment.size;
-        if (dir != NULL)
-                closedir(dir);
         return found;
 }
 
 static int save_wal(const struct data_context *d, uint64_t fork, const char *to)
 {
-        char wal[PG_PATH_SIZE], source[PG_PATH_SIZE], target[PG_PATH_SIZE];
-        DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
-        const struct dirent *entry;
+        char wal[PG_PATH_SIZE];
+        auto_closedir DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         struct pg_wal_segment segment;
         int r = 0;
 
         if (dir == NULL)
                 return -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 if (!pg_wal_read_segment_info(wal, entry->d_name, &segment) ||
                     segment.start + segment.size <= fork)
                         continue;
-                text_format(source, sizeof(source), "%s/%s", wal, entry->d_name);
-                text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
-                r = pg_wal_copy_segment_tail(source, &segment, fork, target);
+                r = pg_wal_copy_segment_tail(PATH_FORMAT("%s/%s", wal, entry->d_name), &segment, fork,
+                                             PATH_FORMAT("%s/%s", to, entry->d_name));
         }
-        closedir(dir);
         return r;
 }
 
 /* Saves the configuration files, because both a rewind and a new copy replace them with the primary's. */
 static int save_configuration(const struct data_context *d, const char *to)
 {
-        char source[PG_PATH_SIZE], target[PG_PATH_SIZE];
-        DIR *dir = opendir(d->settings.data);
-        const struct dirent *entry;
+        char source[PG_PATH_SIZE];
+        auto_closedir DIR *dir = opendir(d->settings.data);
         int r = 0;
 
         if (dir == NULL)
                 return -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL) {
-                const char *dot = strrchr(entry->d_name, '.');
-
-                if (dot == NULL || strcmp(dot, ".conf") != 0 || strcmp(entry->d_name, PG_HBA_FILE) == 0 ||
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
+                if (!text_ends_with(entry->d_name, ".conf") || strcmp(entry->d_name, PG_HBA_FILE) == 0 ||
                     entry->d_type == DT_DIR || entry->d_type == DT_LNK)
                         continue;
-                text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
-                r = pg_copy_file(pg_data_path(d, entry->d_name, source), target);
+                r = pg_copy_file(pg_data_path(d, entry->d_name, source),
+                                 PATH_FORMAT("%s/%s", to, entry->d_name));
         }
-        closedir(dir);
         return r;
 }
 

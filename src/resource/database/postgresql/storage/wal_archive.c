@@ -10,6 +10,8 @@
  * meantime. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -58,12 +60,11 @@ static bool is_wal_file(const char *name)
 static unsigned int find_next_wal_file(const char *directory, const char *after,
                                        char ret_name[static PG_WAL_NAME_SIZE])
 {
-        DIR *dir = opendir(directory);
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(directory);
         unsigned int count = 0;
 
         ret_name[0] = '\0';
-        while (dir != NULL && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; (entry = directory_next(dir));) {
                 if (!is_wal_file(entry->d_name))
                         continue;
                 count++;
@@ -71,8 +72,6 @@ static unsigned int find_next_wal_file(const char *directory, const char *after,
                     (ret_name[0] == '\0' || strcmp(entry->d_name, ret_name) < 0))
                         text_copy(ret_name, PG_WAL_NAME_SIZE, entry->d_name);
         }
-        if (dir != NULL)
-                closedir(dir);
         return count;
 }
 
@@ -89,7 +88,7 @@ static void mark_archived(const struct data_context *d, const char *name)
 
         if (rename(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, ready),
                    build_data_path(d, ARCHIVE_STATUS_DIR, name, ".done", done)) == 0)
-                (void)pg_fsync_parent(done);
+                (void)directory_sync_parent(done);
 }
 
 /* Saves an unarchived WAL file in UNARCHIVED_WAL_DIR, as a hard link if `by_link` is set and otherwise as a
@@ -118,13 +117,12 @@ static int spool_file(const struct data_context *d, const char *name, bool by_li
 static int spool_unarchived_files(const struct data_context *d, bool by_link, bool crashed)
 {
         char wal[PG_PATH_SIZE];
-        DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
-        const struct dirent *entry;
+        auto_closedir DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         int r = 0;
 
         if (dir == NULL)
                 return -errno;
-        while (r == 0 && (entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
 
                 if (!is_wal_file(name) || has_archive_status(d, name, ".done"))
@@ -133,7 +131,6 @@ static int spool_unarchived_files(const struct data_context *d, bool by_link, bo
                     (crashed && pg_wal_segment_is_complete(wal, name)))
                         r = spool_file(d, name, by_link);
         }
-        closedir(dir);
         if (r == 0 && !pg_is_file_absent(pg_data_path(d, UNARCHIVED_WAL_DIR, wal)))
                 r = file_sync(wal);
         return r;
@@ -201,7 +198,7 @@ static void handle_archive_command_result(struct data_context *d)
         if (WIFEXITED(d->side_job.status) && WEXITSTATUS(d->side_job.status) == 0) {
                 mark_archived(d, a->name);
                 if (unlink(build_data_path(d, UNARCHIVED_WAL_DIR, a->name, "", path)) == 0)
-                        (void)pg_fsync_parent(path);
+                        (void)directory_sync_parent(path);
                 a->error[0] = '\0';
         } else {
                 text_format(a->error, sizeof(a->error), "archive_command failed for %s%s%.60s", a->name,
@@ -253,16 +250,13 @@ enum data_step_result pg_archive_move_spool_out_of_datadir(struct data_context *
 void pg_archive_after_rewind(const struct data_context *d)
 {
         char path[PG_PATH_SIZE];
-        DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_ALWAYS
-                           ? NULL
-                           : opendir(pg_data_path(d, "pg_wal", path));
-        const struct dirent *entry;
+        auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_ALWAYS
+                                         ? NULL
+                                         : opendir(pg_data_path(d, "pg_wal", path));
 
-        while (dir != NULL && (entry = readdir(dir)) != NULL)
+        for (const struct dirent *entry; (entry = directory_next(dir));)
                 if (is_wal_file(entry->d_name))
                         mark_archived(d, entry->d_name);
-        if (dir != NULL)
-                closedir(dir);
 }
 
 /* Passes a spooled file to the server's archiver, which takes any file that has a .ready status. */
@@ -272,7 +266,7 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
 
         if (link(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", from),
                  build_data_path(d, "pg_wal", name, "", to)) == 0) {
-                if (pg_fsync_parent(to) != 0)
+                if (directory_sync_parent(to) != 0)
                         return false;
         } else if (errno != EEXIST) {
                 return false;
@@ -288,14 +282,13 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
 void pg_archive_requeue_spooled(const struct data_context *d)
 {
         char directory[PG_PATH_SIZE], path[PG_PATH_SIZE];
-        DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
-                           ? NULL
-                           : opendir(pg_data_path(d, UNARCHIVED_WAL_DIR, directory));
-        const struct dirent *entry;
+        auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
+                                         ? NULL
+                                         : opendir(pg_data_path(d, UNARCHIVED_WAL_DIR, directory));
 
         if (dir == NULL)
                 return;
-        while ((entry = readdir(dir)) != NULL) {
+        for (const struct dirent *entry; (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
 
                 if (d->side_job.name != NULL && strcmp(name, pg_get_engine(d)->archive.name) == 0)
@@ -308,7 +301,6 @@ void pg_archive_requeue_spooled(const struct data_context *d)
                          access(build_data_path(d, "pg_wal", name, "", path), F_OK) == 0)
                         (void)unlink(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", path));
         }
-        closedir(dir);
 }
 
 /* Handles an unarchived WAL file in UNARCHIVED_WAL_DIR when there is no archive_command that haven could run,
