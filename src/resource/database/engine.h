@@ -160,6 +160,8 @@ struct data_context {
         void *engine_state; /* Private state of the engine. */
 };
 
+/* Writes d->persistent to the state file, and logs a failure. Returns 0 or a negative errno. */
+int data_save_persistent_state(struct data_context *d);
 /* Records on disk that this node becomes the primary in d->desired.epoch, so that the epoch cannot be used
  * for a second promotion (replication rule K5). If haven-core permits it (desired.mark and
  * desired.committed), also writes the marker file by which restored or replaced data is detected (replication
@@ -184,6 +186,9 @@ int data_revalidate_replica(struct data_context *d);
  * be an absolute path. `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a
  * negative errno; -EBUSY means that a job is already running. */
 int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
+/* Like data_job_start(), but returns DATA_STEP_PENDING, or DATA_STEP_FAILED with the status text set. */
+enum data_step_result data_job_start_step(struct data_context *d, const char *name, char *const argv[],
+                                          char *const environment[]);
 static inline bool data_job_is_running(const struct data_context *d)
 {
         return d->job.pid != 0;
@@ -213,6 +218,9 @@ void data_oom_protect(bool on);
 /* Sets the status text that operators see, which stays until it is replaced. The text is sanitized, so it may
  * include untrusted input. */
 void data_set_status(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like data_set_status(), and returns DATA_STEP_FAILED. */
+enum data_step_result data_fail_step(struct data_context *d, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 /* Sets the message of the warning `kind`, or clears it if `text` is "". Warnings are reset in each main loop
  * iteration, so the engine must repeat one for as long as it applies. The text is sanitized. */
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text);

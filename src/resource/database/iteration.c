@@ -49,6 +49,16 @@ void data_set_status(struct data_context *d, const char *format, ...)
         va_end(args);
 }
 
+enum data_step_result data_fail_step(struct data_context *d, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        format_sanitized(d->observed.text, format, args);
+        va_end(args);
+        return DATA_STEP_FAILED;
+}
+
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text)
 {
         text_copy(d->observed.warning[kind], DATA_WARNING_SIZE, text);
@@ -69,7 +79,7 @@ void data_log_event(struct data_context *d, const char *format, ...)
                 send(d->ipc_fd, text, n, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-static int save_persistent_state(struct data_context *d)
+int data_save_persistent_state(struct data_context *d)
 {
         int r = data_state_save(&d->settings, &d->persistent);
 
@@ -97,7 +107,7 @@ int data_begin_primary_epoch(struct data_context *d)
                 d->persistent.choice = d->desired.choice;
                 d->persistent.restored = false;
         }
-        r = save_persistent_state(d);
+        r = data_save_persistent_state(d);
         /* The new epoch could not be saved, so restore the old one. Otherwise a server that is already the
          * primary would report an epoch to haven-core that is not on disk. */
         if (r != 0 && d->observed.role == DATA_ROLE_PRIMARY)
@@ -110,7 +120,7 @@ void data_end_primary_epoch(struct data_context *d)
 {
         d->promoting = false;
         d->persistent.left = true;
-        save_persistent_state(d);
+        data_save_persistent_state(d);
 }
 
 int data_invalidate_replica(struct data_context *d)
@@ -245,7 +255,7 @@ static void update_data_marker_file(struct data_context *d)
         if (!w->mark) {
                 if (d->observed.data != DATA_REPLICA_VERIFIED && !d->persistent.seen_out) {
                         d->persistent.seen_out = true;
-                        save_persistent_state(d);
+                        data_save_persistent_state(d);
                 }
         } else if (!data_belongs_to_group(d)) {
                 if (d->observed.data == DATA_REPLICA_STALE && !d->persistent.unproven)
@@ -341,26 +351,23 @@ static enum data_step_result step_as_replica(struct data_context *d)
                 return run_as_replica(d);
         int order = strcmp(w->document, m->followed);
 
-        if (order < 0) {
-                data_set_status(
+        if (order < 0)
+                return data_fail_step(
                         d,
                         "not replicating from %s, which might no longer be the primary: this node's cluster state is out of date. Replication resumes automatically when the current state arrives",
                         d->settings.node[w->owner].name);
-                return DATA_STEP_FAILED;
-        }
         if (order > 0) {
                 char before[DATA_DOCUMENT_VERSION_SIZE];
 
                 text_copy(before, sizeof(before), m->followed);
                 text_copy(m->followed, sizeof(m->followed), w->document);
-                int r = save_persistent_state(d);
+                int r = data_save_persistent_state(d);
                 /* Restore the old version, so that the next iteration tries again to save the new one. The
                  * replica must not follow a new primary before that is on disk (replication rule K8). */
                 if (r != 0) {
                         text_copy(m->followed, sizeof(m->followed), before);
-                        data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                        data_error_text(-r));
-                        return DATA_STEP_FAILED;
+                        return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
+                                              data_error_text(-r));
                 }
         }
         return run_as_replica(d);

@@ -1,9 +1,7 @@
 /* Records which of the operator's choices the local data derives from (keep_data.h). */
 #include "resource/database/keep_data.h"
 
-#include "base/log.h"
 #include "base/text.h"
-#include "resource/database/error_text.h"
 
 bool data_keep_is_undecided(struct data_context *d)
 {
@@ -19,9 +17,7 @@ void data_keep_release(struct data_context *d, struct epoch choice)
         d->persistent.choice = choice;
         d->persistent.restored = false;
         /* A failure is harmless: at worst, the new data is kept too when it is replaced. */
-        int r = data_state_save(&d->settings, &d->persistent);
-        if (r != 0)
-                log_error("cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
+        (void)data_save_persistent_state(d);
 }
 
 int data_keep_restored(struct data_context *d)

@@ -20,6 +20,7 @@
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,18 +40,22 @@ static struct data_context context = {.desired.owner = DATA_NO_NODE,
 static bool check_mode; /* Running on behalf of `haven check`. */
 
 /* Reports a fatal error to haven-core and to the log, and exits. */
-static _Noreturn void exit_with_error(const char *why)
+static _Noreturn void __attribute__((format(printf, 1, 2))) exit_with_error(const char *format, ...)
 {
-        char text[DATA_MESSAGE_SIZE_MAX];
+        char why[DATA_TEXT_SIZE], text[DATA_MESSAGE_SIZE_MAX];
+        va_list args;
 
+        va_start(args, format);
+        vsnprintf(why, sizeof(why), format, args);
+        va_end(args);
+        text_trim_partial_utf8(why);
         if (check_mode) {
                 puts(why);
                 exit(EXIT_FAILURE);
         }
         log_error("%s", why);
         context.observed.role = DATA_ROLE_FAILED;
-        if (why != context.observed.text)
-                data_set_status(&context, "%s", why);
+        data_set_status(&context, "%s", why);
         size_t n = data_observed_state_encode(&context.settings, &context.observed, text, sizeof(text));
         if (n > 0)
                 send(IPC_FD, text, n, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -117,28 +122,22 @@ static void create_state_directory(uid_t uid, gid_t gid)
                 /* Remove the directory, because the next attempt would not change the owner of an existing
                  * one. */
                 rmdir(path);
-                exit_with_error(why);
+                exit_with_error("%s", why);
         }
-        if (access(path, F_OK) == -1) {
-                text_format(why, sizeof(why), "cannot create %s: %s", path, data_error_text(errno));
-                exit_with_error(why);
-        }
+        if (access(path, F_OK) == -1)
+                exit_with_error("cannot create %s: %s", path, data_error_text(errno));
 }
 
 /* Switches to the user `name`. Only the "drbd" engine may run as root, because it controls a kernel
  * module. */
 static void switch_to_user(const char *name, const char *engine)
 {
-        char why[DATA_TEXT_SIZE];
         const struct passwd *user = find_user(name);
 
-        if (user == NULL) {
-                text_format(
-                        why, sizeof(why),
+        if (user == NULL)
+                exit_with_error(
                         "user %s does not exist; install the database server's package, or correct the setting 'user'",
                         name);
-                exit_with_error(why);
-        }
         uid_t uid = user->pw_uid;
         gid_t gid = user->pw_gid;
         if (uid == 0 && strcmp(engine, "drbd") != 0)
@@ -156,16 +155,15 @@ static void switch_to_user(const char *name, const char *engine)
         if (initgroups(name, gid) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1) {
                 char cause[PRIVILEGE_TEXT_SIZE];
 
-                text_format(why, sizeof(why), "cannot switch to user %s to run the database server: %s", name,
-                            privilege_explain_user_switch(-errno, cause));
-                exit_with_error(why);
+                exit_with_error("cannot switch to user %s to run the database server: %s", name,
+                                privilege_explain_user_switch(-errno, cause));
         }
 }
 
 /* Loads the engine's module from the directory of this executable. */
 static void load_engine(const char *name)
 {
-        char path[DATA_PATH_SIZE + 64], why[DATA_TEXT_SIZE];
+        char path[DATA_PATH_SIZE + 64];
         ssize_t n = readlink("/proc/self/exe", path, DATA_PATH_SIZE);
 
         path[n < 0 ? 0 : n] = '\0';
@@ -174,29 +172,22 @@ static void load_engine(const char *name)
                 snprintf(slash, sizeof(path) - (size_t)(slash - path), "/haven-data-%s.so", name);
         void *object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
         context.engine = object == NULL ? NULL : dlsym(object, "data_engine");
-        if (context.engine == NULL) {
-                text_format(
-                        why, sizeof(why),
+        if (context.engine == NULL)
+                exit_with_error(
                         "cannot load haven's support module for %s: %s; check that the module and the database's client library are installed",
                         name, dlerror());
-                exit_with_error(why);
-        }
 }
 
 static void initialize_process(const char *engine)
 {
         static struct data_decoded_message read;
         enum data_message_type message = DATA_MESSAGE_INVALID;
-        char why[DATA_TEXT_SIZE];
 
         receive_message(&read, &message, 0);
-        if (message != DATA_MESSAGE_SETTINGS) {
-                text_format(
-                        why, sizeof(why),
+        if (message != DATA_MESSAGE_SETTINGS)
+                exit_with_error(
                         "internal error: the replication helper haven-data received invalid settings from havend: %s; if haven was upgraded, restart havend",
                         read.error);
-                exit_with_error(why);
-        }
         context.settings = read.settings;
         data_oom_prepare();
         data_unit_open(engine, &context.settings);
@@ -205,20 +196,17 @@ static void initialize_process(const char *engine)
         umask(077);
         load_engine(engine);
         int r = data_state_load(&context.settings, &context.persistent);
-        if (r != 0) {
-                text_format(
-                        why, sizeof(why), "cannot load the replication state from %s: %s",
-                        context.settings.memory,
+        if (r != 0)
+                exit_with_error(
+                        "cannot load the replication state from %s: %s", context.settings.memory,
                         r == -EBADMSG
                                 ? "the file is damaged, or belongs to another node or group. If another node is the primary, move the file away so that this node can rejoin as a replica"
                                 : data_error_text(-r));
-                exit_with_error(why);
-        }
         /* Rewrite the state file, because files from earlier releases do not record the data directory. */
         if (data_state_node_ever_had_data(&context.persistent))
                 (void)data_state_save(&context.settings, &context.persistent);
         if (context.engine->init(&context) != 0)
-                exit_with_error(context.observed.text);
+                exit_with_error("%s", context.observed.text);
 }
 
 /* Receives all pending messages; only the latest desired state is kept. Returns true if a desired state or a

@@ -223,8 +223,7 @@ static enum data_step_result try_adopted_data(struct data_context *d)
         d->desired.owner = owner;
         if (step != DATA_STEP_PENDING || data_now_ms() < current_op.trial_began + limit * UINT64_C(1000))
                 return step;
-        data_set_status(d, "the server did not start within %u s (start-timeout); see its log", limit);
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "the server did not start within %u s (start-timeout); see its log", limit);
 }
 
 static enum data_step_result run_adopt_step(struct data_context *d)

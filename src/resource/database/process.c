@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "resource/database/error_text.h"
 #include "resource/database/package/unit.h"
 
 #include <errno.h>
@@ -126,6 +127,16 @@ static int job_start(struct data_job *job, const char *name, char *const argv[],
 int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[])
 {
         return job_start(&d->job, name, argv, environment);
+}
+
+enum data_step_result data_job_start_step(struct data_context *d, const char *name, char *const argv[],
+                                          char *const environment[])
+{
+        int r = data_job_start(d, name, argv, environment);
+
+        if (r != 0)
+                return data_fail_step(d, "cannot run %s: %s", argv[0], data_error_text(-r));
+        return DATA_STEP_PENDING;
 }
 
 int data_side_job_start(struct data_context *d, const char *name, char *const argv[],

@@ -120,16 +120,6 @@ static const struct {
         [DRBD_ACTION_DETACH] = {"detach", "--force"},
 };
 
-static enum data_step_result start_job(struct data_context *d, char *const argv[], const char *name)
-{
-        int r = data_job_start(d, name, argv, NULL);
-
-        if (r == 0)
-                return DATA_STEP_PENDING;
-        data_set_status(d, "cannot run %s: %s", argv[0], data_error_text(-r));
-        return DATA_STEP_FAILED;
-}
-
 /* Creates the DRBD device and attaches its disk without connecting to the peer; a later `drbdadm adjust`
  * connects. DRBD 8.4 has no `adjust --skip-net`, so it needs three separate commands. */
 static enum data_step_result attach_disk(struct data_context *d, const struct drbd_engine *drbd)
@@ -141,7 +131,7 @@ static enum data_step_result attach_disk(struct data_context *d, const struct dr
         char *eight[] = {"/bin/sh", "-c", steps, adm, config, resource, NULL};
         char *nine[] = {adm, "-c", config, "adjust", "--skip-net", resource, NULL};
 
-        return start_job(d, drbd->setup.version >= 9 ? nine : eight, "attach");
+        return data_job_start_step(d, "attach", drbd->setup.version >= 9 ? nine : eight, NULL);
 }
 
 static enum data_step_result start_drbdadm(struct data_context *d, const char *word, const char *option)
@@ -155,7 +145,7 @@ static enum data_step_result start_drbdadm(struct data_context *d, const char *w
                         option ? d->settings.resource : NULL,
                         NULL};
 
-        return start_job(d, argv, word);
+        return data_job_start_step(d, word, argv, NULL);
 }
 
 /* Returns the last line of the job's output, which states the result. */
@@ -310,7 +300,7 @@ static enum data_step_result create_metadata(struct data_context *d, struct drbd
 
         if (blank == 1) {
                 data_set_status(d, "creating DRBD metadata on the empty disk %s", d->settings.disk);
-                return start_job(d, argv, "create-md");
+                return data_job_start_step(d, "create-md", argv, NULL);
         }
         drbd->probed = false; /* Probe again: an operator may create the metadata manually. */
         if (blank < 0)
@@ -337,7 +327,7 @@ static enum data_step_result create_filesystem(struct data_context *d, struct dr
 
         text_format(program, sizeof(program), "/sbin/mkfs.%s", d->settings.filesystem);
         data_set_status(d, "creating an empty %s file system", d->settings.filesystem);
-        return start_job(d, argv, "mkfs");
+        return data_job_start_step(d, "mkfs", argv, NULL);
 }
 
 static bool is_rate_limited(uint64_t *next, unsigned pause)
@@ -557,11 +547,10 @@ static enum data_step_result update_sync_set(struct data_context *d)
             drbd->state.connection == DRBD_CONNECTED || drbd->state.io_suspended)
                 return DATA_STEP_NEXT;
         data_end_primary_epoch(d);
-        data_set_status(
+        return data_fail_step(
                 d,
                 "cannot remain primary: DRBD is not replicating to %s, which the cluster still counts as a synchronous replica. A failover could lose writes, so haven stops the group on this node",
                 drbd_peer_name(d));
-        return DATA_STEP_FAILED;
 }
 
 static enum data_step_result serve(struct data_context *d)

@@ -172,10 +172,7 @@ bool maria_start_creation(struct data_context *d, const char *directory)
         text_format(data, sizeof(data), "--datadir=%s", directory);
         text_format(user, sizeof(user), "--auth-root-socket-user=%s", d->settings.user);
         char *environment[] = {maria_create_tmpdir(&d->settings, tmpdir), NULL};
-        int r = data_job_start(d, "create", argv, environment);
-        if (r != 0)
-                data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
-        return r == 0;
+        return data_job_start_step(d, "create", argv, environment) != DATA_STEP_FAILED;
 }
 
 static enum data_step_result start_creation(struct data_context *d)

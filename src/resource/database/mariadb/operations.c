@@ -107,10 +107,8 @@ static enum data_step_result leave_sync_set(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (m->state.slave.io_running && !maria_stop_io_thread(m)) {
-                data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (m->state.slave.io_running && !maria_stop_io_thread(m))
+                return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
         return DATA_STEP_PENDING;
 }
 
@@ -209,11 +207,9 @@ static enum data_step_result adopt_restored_data(struct data_context *d)
                 r = maria_clear_saved_position(d);
         if (r == 0)
                 r = maria_mark_restored(&d->settings);
-        if (r != 0) {
-                data_set_status(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
-                                data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
+                                      data_error_text(-r));
         maria_clone_remove_metadata(&d->settings);
         m->on_disk_read = m->damaged = false;
         m->failed_starts = 0;

@@ -74,11 +74,10 @@ static enum data_step_result restore_required_variables(struct data_context *d)
                     m,
                     "set global binlog_format = 'ROW', global sync_binlog = 1, global innodb_flush_log_at_trx_commit = 1,"
                     " global gtid_strict_mode = 1, global slave_exec_mode = '%s'",
-                    m->idempotent ? "IDEMPOTENT" : "STRICT")) {
-                data_set_status(d, "cannot reset the server variable %s to the value that haven requires: %s",
-                                m->state.changed_variable, m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+                    m->idempotent ? "IDEMPOTENT" : "STRICT"))
+                return data_fail_step(
+                        d, "cannot reset the server variable %s to the value that haven requires: %s",
+                        m->state.changed_variable, m->sql_error);
         data_log_event(
                 d,
                 "haven reset the server variable %s, because its value had been changed to one that could lose data in a failover; see haven-databases(5)",
@@ -102,11 +101,8 @@ enum data_step_result maria_prepare_server(struct data_context *d)
         /* If the server is already running as a primary, change nothing except haven's accounts. The other
          * steps apply only to a read-only server. */
         if (!maria_accounts_create(d) || (m->state.read_only && !apply_clone_position(d)) ||
-            (m->state.read_only && !s->io_running && !s->sql_running &&
-             !maria_clear_replication_filters(m))) {
-                data_set_status(d, "cannot prepare the server for replication: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+            (m->state.read_only && !s->io_running && !s->sql_running && !maria_clear_replication_filters(m)))
+                return data_fail_step(d, "cannot prepare the server for replication: %s", m->sql_error);
         maria_scan_nontransactional_tables(d, false);
         if (m->state.read_only && m->tables.in_memory > 0 &&
             (s->configured || d->desired.goal != DATA_GOAL_PRIMARY))

@@ -16,10 +16,8 @@ enum data_step_result maria_start_as_primary(struct data_context *d)
         if (m->state.pid <= 0) {
                 enum maria_datadir_state is = maria_classify_datadir(&d->settings, why);
 
-                if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE) {
-                        data_set_status(d, "%s", why);
-                        return DATA_STEP_FAILED;
-                }
+                if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE)
+                        return data_fail_step(d, "%s", why);
                 /* Let crash recovery keep the transactions that no replica has acknowledged, because clients
                  * may have seen them commit while there was no synchronous replica. */
                 return is == MARIA_DATADIR_EMPTY ? maria_create_database(d) : maria_start_server(d, true);
@@ -51,10 +49,8 @@ enum data_step_result maria_run_without_primary(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
 
         m->owner = DATA_NO_NODE;
-        if (m->state.slave.io_running && !maria_stop_io_thread(m)) {
-                data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (m->state.slave.io_running && !maria_stop_io_thread(m))
+                return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
         data_set_status(d, "read-only; waiting for a primary");
         return DATA_STEP_DONE;
 }
@@ -85,10 +81,8 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool has_pr
                 return DATA_STEP_PENDING;
         }
         data_job_clear(d);
-        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE) {
-                data_set_status(d, "%s", why);
-                return DATA_STEP_FAILED;
-        }
+        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE)
+                return data_fail_step(d, "%s", why);
         if (maria_data_belongs_to_group(&d->settings) && is != MARIA_DATADIR_EMPTY) {
                 if (!has_primary || !maria_has_run_outside(&d->settings))
                         return DATA_STEP_DONE;

@@ -120,8 +120,7 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
                 m->failed_at = data_now_ms();
                 d->server.exited = false;
                 maria_explain_exit(d, why);
-                data_set_status(d, "the server failed to start: %s", why);
-                return DATA_STEP_FAILED;
+                return data_fail_step(d, "the server failed to start: %s", why);
         }
         /* Delay the next attempt, so that operators can read the error in the status. */
         if (m->failed_starts > 1 && data_now_ms() < m->failed_at + START_RETRY_MS)
@@ -142,10 +141,8 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
                 environment[environment[0] != NULL] = MARIA_RESOLVER_ENV;
         environment[(environment[0] != NULL) + (environment[1] != NULL)] = extra;
         int r = data_server_start(d, o.argv, environment, m->log_path);
-        if (r != 0) {
-                data_set_status(d, "cannot run %s: %s", m->server_path, data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot run %s: %s", m->server_path, data_error_text(-r));
         m->transition_start = data_now_ms();
         m->disk_full_at_start = false;
         data_set_status(d, "the server is starting");
@@ -236,11 +233,9 @@ enum data_step_result maria_stop_server(struct data_context *d)
                 return DATA_STEP_PENDING;
         } else if (signaled_pid != m->state.pid) {
                 maria_close(&m->sql);
-                if (kill(m->state.pid, SIGTERM) == -1) {
-                        data_set_status(d, "cannot stop the server (process %d): %s", (int)m->state.pid,
-                                        strerror(errno));
-                        return DATA_STEP_FAILED;
-                }
+                if (kill(m->state.pid, SIGTERM) == -1)
+                        return data_fail_step(d, "cannot stop the server (process %d): %s", (int)m->state.pid,
+                                              strerror(errno));
                 signaled_pid = m->state.pid;
                 m->transition_start = now;
         }

@@ -7,11 +7,11 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/replace_data.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -45,14 +45,12 @@ static struct {
 
 static enum data_step_result start_stage(struct data_context *d, enum stage stage, char *const argv[])
 {
-        int r = data_job_start(d, "clone", argv, NULL);
+        enum data_step_result step = data_job_start_step(d, "clone", argv, NULL);
 
         copy.stage = stage;
-        if (r == 0)
-                return DATA_STEP_PENDING;
-        data_job_clear(d);
-        data_set_status(d, "cannot run %s: %s", argv[0], data_error_text(-r));
-        return DATA_STEP_FAILED;
+        if (step == DATA_STEP_FAILED)
+                data_job_clear(d);
+        return step;
 }
 
 /* Begins a command line that runs `script` with MARIA_PRIVATE_DIR as $0. */

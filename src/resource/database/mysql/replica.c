@@ -89,11 +89,9 @@ static enum data_step_result create_channel(struct data_context *d)
         char more[256];
         int r = maria_save_replica_role(d);
 
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
+                                      data_error_text(-r));
         text_format(
                 more, sizeof(more),
                 ", source_host = '%s', source_port = %u, source_auto_position = 1, source_connect_retry = 1,"

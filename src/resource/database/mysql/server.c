@@ -136,10 +136,7 @@ bool mysqld_start_creation(struct data_context *d, const char *directory)
         maria_cmdline_add(&o, "--initialize");
         maria_cmdline_add(&o, "--init-file=%s", path);
         maria_get_engine(d)->account_missing = true;
-        r = data_job_start(d, "create", o.argv, NULL);
-        if (r != 0)
-                data_set_status(d, "cannot run %s: %s", o.argv[0], data_error_text(-r));
-        return r == 0;
+        return data_job_start_step(d, "create", o.argv, NULL) != DATA_STEP_FAILED;
 }
 
 /* MySQL never starts on a new copy whose first start was interrupted. */

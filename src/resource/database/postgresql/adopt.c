@@ -132,10 +132,8 @@ static enum data_step_result start_recovery(struct data_context *d)
         int r = recovery_was_requested ? 0 : pg_touch_file(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
         if (r == 0)
                 r = data_job_start(d, RECOVERY_JOB, argv, pg_build_environment(d, false));
-        if (r != 0) {
-                data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot run %s: %s", program, data_error_text(-r));
         data_set_status(d, "starting the recovery");
         return DATA_STEP_PENDING;
 }
@@ -196,13 +194,11 @@ static enum data_step_result finish_recovery(struct data_context *d)
         pg_get_engine(d)->control.valid = false;
         if (!recovery_was_requested)
                 (void)unlink(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
-        if (!complete) {
-                data_set_status(
+        if (!complete)
+                return data_fail_step(
                         d,
                         "the recovery failed: %s; correct the backup or the recovery settings, and run 'haven database adopt' again",
                         why);
-                return DATA_STEP_FAILED;
-        }
         if (!recovery_was_requested)
                 return DATA_STEP_DONE;
         if (!disable_recovery_settings(d))
@@ -233,7 +229,7 @@ enum data_step_result pg_adopt_restored_data(struct data_context *d)
         } else if (!is_restored_data_usable(d) || !forget_previous_data(d)) {
                 return DATA_STEP_FAILED;
         } else if (pg_manifest_is_current(d)) {
-                return pg_manifest_start_verification(d) ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+                return pg_manifest_start_verification(d);
         }
         return needs_recovery(d) ? start_recovery(d) : DATA_STEP_DONE;
 }

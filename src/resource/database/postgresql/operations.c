@@ -90,12 +90,10 @@ static enum data_step_result pause_replay(struct data_context *d)
         auto_pqclear PGresult *r = pg_select(conn, sql);
         char waits = pg_get_string(r, 0, 0)[0];
 
-        if (waits == 't') {
-                data_set_status(
+        if (waits == 't')
+                return data_fail_step(
                         d,
                         "cannot pause replay: commits on the primary would wait until the end of the pause, because synchronous_commit is set to remote_apply; set synchronous_commit = on first");
-                return DATA_STEP_FAILED;
-        }
         if (waits == 'f')
                 (void)pg_execute(conn, "select pg_wal_replay_pause()");
         return DATA_STEP_PENDING;

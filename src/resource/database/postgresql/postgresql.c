@@ -2,9 +2,7 @@
  * it. The roles are in replication/primary.c and replication/replica.c. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#include "base/log.h"
 #include "base/text.h"
-#include "resource/database/error_text.h"
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/replication/failover_slots.h"
@@ -31,9 +29,7 @@ void pg_save_engine_state(struct data_context *d)
         text_format(d->persistent.note, sizeof(d->persistent.note),
                     "position=%" PRIu64 " replacing=%d defined=%s", pg->position, pg->replacing,
                     pg->sync_enforced_for);
-        int r = data_state_save(&d->settings, &d->persistent);
-        if (r != 0)
-                log_error("cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
+        (void)data_save_persistent_state(d);
 }
 
 static void load_engine_state(struct data_context *d)

@@ -140,9 +140,8 @@ static enum data_step_result handle_start_failure(struct data_context *d)
                 return DATA_STEP_PENDING;
         pg->starts_failed++;
         read_startup_error(d, why, sizeof(why));
-        data_set_status(d, "the server failed to start: %s (see %s)",
-                        why[0] == '\0' ? "no error was logged" : why, pg->install.log);
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "the server failed to start: %s (see %s)",
+                              why[0] == '\0' ? "no error was logged" : why, pg->install.log);
 }
 
 /* Rotates a large log file, keeping one old file. Files in /var/log are left to the system. */
@@ -276,10 +275,8 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
         rotate_log(pg);
         pg->log_start_offset = get_file_size(pg->install.log);
         int r = run_postmaster(d, argv);
-        if (r != 0) {
-                data_set_status(d, "cannot start %s: %s", program, data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot start %s: %s", program, data_error_text(-r));
         pg->started_at = data_now_ms();
         /* synchronous_standby_names is nonempty from the start, so commits honor it
          * (replication/synchronous.c). */
@@ -305,13 +302,11 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
         if (!pg_layout_move_into_place(d) || !read_and_check_server_config(d) || !raise_wal_level(d) ||
             !prepare_data_directory(d, &spooled))
                 return DATA_STEP_FAILED;
-        if (is_port_in_use(pg_port(d))) {
-                data_set_status(
+        if (is_port_in_use(pg_port(d)))
+                return data_fail_step(
                         d,
                         "cannot start the server: port %u is in use by another program; stop that program, or configure another port",
                         pg_port(d));
-                return DATA_STEP_FAILED;
-        }
         pg->wal_init_zero_due = data_now_ms() + WAL_INIT_ZERO_RESTORE_MS;
         pg->primary_at_start = data_should_replicate_from_peer(d) ? d->desired.owner : DATA_NO_NODE;
         pg->sync_requested = false;
@@ -326,12 +321,10 @@ enum data_step_result pg_start_as_primary(struct data_context *d)
         uint64_t checkpoint;
         uint32_t state;
 
-        if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN) {
-                data_set_status(
+        if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN)
+                return data_fail_step(
                         d,
                         "cannot apply a lowered value of max_connections or a similar limit, because the server did not shut down cleanly; run 'haven database restart GROUP' later to apply the value");
-                return DATA_STEP_FAILED;
-        }
         int r = pg_create_marker(d, PG_MARKER_PROMOTING);
         if (r == 0)
                 r = file_sync(d->settings.data);
@@ -343,8 +336,7 @@ enum data_step_result pg_start_as_primary(struct data_context *d)
                 r = -errno;
         if (r == 0)
                 return launch_server(d, NULL, false);
-        data_set_status(d, "cannot write to %s: %s", d->settings.data, data_error_text(-r));
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "cannot write to %s: %s", d->settings.data, data_error_text(-r));
 }
 
 enum data_step_result pg_start_standby(struct data_context *d)

@@ -90,7 +90,7 @@ static bool find_transfer_tools(struct data_context *d, struct transfer_tools *h
         return false;
 }
 
-static int start_clone_receiver(struct data_context *d)
+static enum data_step_result start_clone_receiver(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         char port[16];
@@ -102,17 +102,13 @@ static int start_clone_receiver(struct data_context *d)
                 port,       d->settings.data,  (char *)old_data_policy,
                 h.mbstream, h.mariabackup,     NULL};
         char *environment[] = {h.secret, NULL};
-        uint16_t number = d->settings.node[d->settings.self].port;
 
         if (!find_transfer_tools(d, &h) || !maria_preserve_old_data(d))
-                return -ENOENT;
+                return DATA_STEP_FAILED;
         data_replacement_begin(d);
         m->clone_end = (typeof(m->clone_end)){.owner = d->desired.owner};
-        text_format(port, sizeof(port), "%u", number != 0 ? number : m->config.port);
-        int r = data_job_start(d, "clone", argv, environment);
-        if (r != 0)
-                data_set_status(d, "cannot run %s: %s", h.program, data_error_text(-r));
-        return r;
+        text_format(port, sizeof(port), "%u", maria_node_port(d, d->settings.self));
+        return data_job_start_step(d, "clone", argv, environment);
 }
 
 /* Copies the last line of `message` to `line`, and returns `line`. */
@@ -189,30 +185,24 @@ static enum data_step_result resolve_clone_position(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char path[MARIA_PATH_SIZE], text[GTID_TEXT_SIZE * 2], position[GTID_TEXT_SIZE];
 
-        if (m->clone_end.file[0] == '\0' && !read_clone_position(d)) {
-                data_set_status(
+        if (m->clone_end.file[0] == '\0' && !read_clone_position(d))
+                return data_fail_step(
                         d,
                         "cannot read the binary log position of the data that was copied from the primary; copying the data again");
-                return DATA_STEP_FAILED;
-        }
-        if (d->desired.owner != m->clone_end.owner && d->desired.owner != DATA_NO_NODE) {
-                data_set_status(
+        if (d->desired.owner != m->clone_end.owner && d->desired.owner != DATA_NO_NODE)
+                return data_fail_step(
                         d,
                         "the primary changed before the GTID position of the copied data was known; copying the data again from the new primary");
-                return DATA_STEP_FAILED;
-        }
         if (!m->clone_end.answered) {
                 data_set_status(d, "copied the data; asking %s for the GTID position of the copy",
                                 d->settings.node[m->clone_end.owner].name);
                 return DATA_STEP_PENDING;
         }
-        if (!m->clone_end.known) {
-                data_set_status(
+        if (!m->clone_end.known)
+                return data_fail_step(
                         d,
                         "%s cannot determine the GTID position of the data that was copied to this node; copying the data again",
                         d->settings.node[m->clone_end.owner].name);
-                return DATA_STEP_FAILED;
-        }
         text_format(text, sizeof(text), "%s\t%llu\t%s\n", m->clone_end.file,
                     (unsigned long long)m->clone_end.at,
                     gtid_set_format(&m->clone_end.position, position, sizeof(position)));
@@ -296,7 +286,7 @@ enum data_step_result maria_begin_copy(struct data_context *d)
         if (has_version_mismatch(d))
                 return DATA_STEP_FAILED;
         maria_get_engine(d)->old_data_redundant = maria_data_is_redundant(d);
-        return start_clone_receiver(d) == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+        return start_clone_receiver(d);
 }
 
 enum data_step_result maria_continue_copy(struct data_context *d)
@@ -368,7 +358,7 @@ void maria_serve_clone_requests(struct data_context *d)
                 m->next_clone_send = data_now_ms() + 5000;
                 return;
         }
-        text_format(port, sizeof(port), "%u", to->port != 0 ? to->port : m->config.port);
+        text_format(port, sizeof(port), "%u", maria_node_port(d, node));
         text_format(data, sizeof(data), "--datadir=%s", d->settings.data);
         text_format(socket, sizeof(socket), "--socket=%s", m->config.socket);
         text_format(user, sizeof(user), "--user=%s", d->settings.user);

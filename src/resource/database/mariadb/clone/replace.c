@@ -151,33 +151,25 @@ static enum data_step_result start_clone(struct data_context *d, const char *why
         if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
         int r = maria_clear_saved_position(d);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
+                                      data_error_text(-r));
         /* Stop replication before the checks below. Even if no copy can be taken, this replica must not
          * acknowledge transactions or become synchronous again. */
-        if (m->state.slave.io_running && !maria_stop_io_thread(m)) {
-                data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (m->state.slave.io_running && !maria_stop_io_thread(m))
+                return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
         if (data_now_ms() >= m->cloned_at + RECENT_CLONES_WINDOW_MS)
                 m->recent_clones = 0;
-        if (m->recent_clones >= RECENT_CLONES_MAX) {
-                data_set_status(
+        if (m->recent_clones >= RECENT_CLONES_MAX)
+                return data_fail_step(
                         d,
                         "replication is stopped, and haven retries within 30 minutes; the last %u full copies of the primary's data did not fix this problem: %s",
                         m->recent_clones, why != NULL ? why : "the data directory is empty");
-                return DATA_STEP_FAILED;
-        }
-        if (m->config.external_data_option[0] != '\0') {
-                data_set_status(
+        if (m->config.external_data_option[0] != '\0')
+                return data_fail_step(
                         d,
                         "cannot copy the data from %s: the %s option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
                         owner, maria_flavor.name, m->config.external_data_option, d->settings.data);
-                return DATA_STEP_FAILED;
-        }
         m->needs_clone = true;
         data_log_event(d, "%s%staking a full copy of the data from %s", why != NULL ? why : "",
                        why != NULL ? "; " : "", owner);

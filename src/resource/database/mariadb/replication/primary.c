@@ -18,10 +18,8 @@ static enum data_step_result end_replication_for_promotion(struct data_context *
         if (maria_fetch_is_receiving(d))
                 return DATA_STEP_PENDING;
         if (s->io_running) {
-                if (!maria_stop_io_thread(m)) {
-                        data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                        return DATA_STEP_FAILED;
-                }
+                if (!maria_stop_io_thread(m))
+                        return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
                 return DATA_STEP_PENDING;
         }
         if (!s->sql_running || !s->uses_gtid || s->delay != 0) {
@@ -47,8 +45,7 @@ static enum data_step_result end_replication_for_promotion(struct data_context *
                         return DATA_STEP_DONE;
                 }
         }
-        data_set_status(d, "cannot stop replication: %s", m->sql_error);
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
 }
 
 enum data_step_result maria_promote(struct data_context *d)
@@ -59,26 +56,21 @@ enum data_step_result maria_promote(struct data_context *d)
         if (step != DATA_STEP_DONE)
                 return step;
         if (!maria_update_recovery_id(d) || !maria_execute(m, "set global rpl_semi_sync_slave_enabled = 0") ||
-            !maria_execute(m, "set global server_id = %u", maria_random_id()) || !maria_prepare_semisync(d)) {
-                data_set_status(d, "cannot promote the server: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+            !maria_execute(m, "set global server_id = %u", maria_random_id()) || !maria_prepare_semisync(d))
+                return data_fail_step(d, "cannot promote the server: %s", m->sql_error);
         int r = maria_write_group_marker(&d->settings);
         if (r == 0)
                 r = maria_save_primary_role(d);
-        if (r != 0) {
-                data_set_status(
+        if (r != 0)
+                return data_fail_step(
                         d,
                         "cannot promote the server, because the promotion cannot be recorded in %s or %s: %s",
                         d->settings.data, d->settings.memory, data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
         if (!data_role_enter_epoch(d))
                 return DATA_STEP_FAILED;
         if (!maria_execute(m, "set global read_only = 0")) {
                 data_end_primary_epoch(d);
-                data_set_status(d, "cannot promote the server: %s", m->sql_error);
-                return DATA_STEP_FAILED;
+                return data_fail_step(d, "cannot promote the server: %s", m->sql_error);
         }
         maria_events_enable(d);
         m->clone_reason[0] = '\0';

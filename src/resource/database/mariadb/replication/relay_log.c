@@ -314,10 +314,8 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
         if (slave->sql_running)
                 return DATA_STEP_PENDING;
         struct relay_search s = find_unapplied_transaction(d, NULL);
-        if (s.interrupted) {
-                data_set_status(d, "cannot read the relay log: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (s.interrupted)
+                return data_fail_step(d, "cannot read the relay log: %s", m->sql_error);
         if (s.read_error[0] != '\0')
                 return abandon_relay_log(d, s.read_error);
         m->relay_pending = s.found;
@@ -338,8 +336,7 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
             !maria_execute(m, "start slave sql_thread")) {
                 if (m->sql_code == MARIA_ERROR_NO_MASTER_INFO || m->sql_code == MARIA_ERROR_RELAY_LOG_INIT)
                         return abandon_relay_log(d, m->sql_error);
-                data_set_status(d, "cannot apply the relay log: %s", m->sql_error);
-                return DATA_STEP_FAILED;
+                return data_fail_step(d, "cannot apply the relay log: %s", m->sql_error);
         }
         /* The SQL thread was restarted above even if it had failed, because some errors are temporary. Report
          * the error anyway. */
@@ -372,16 +369,13 @@ enum data_step_result maria_relay_keep_if_unique(struct data_context *d)
         if (slave->io_running || slave->sql_running) {
                 if ((!slave->io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave"))
                         return DATA_STEP_PENDING;
-                data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                return DATA_STEP_FAILED;
+                return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
         }
         if (history != NULL && is_received_in_history(slave, history))
                 return DATA_STEP_DONE;
         struct relay_search s = find_unapplied_transaction(d, history);
-        if (s.interrupted) {
-                data_set_status(d, "cannot read the relay log: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (s.interrupted)
+                return data_fail_step(d, "cannot read the relay log: %s", m->sql_error);
         if (!s.found && s.read_error[0] == '\0')
                 return DATA_STEP_DONE;
         if (history == NULL)

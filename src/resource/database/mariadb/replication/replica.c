@@ -73,11 +73,9 @@ static enum data_step_result start_replication(struct data_context *d, const cha
         if (!maria_relay_prepare_discard(d))
                 return DATA_STEP_FAILED;
         int r = maria_save_replica_role(d);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
+                                      data_error_text(-r));
         bool stopped =
                 (!m->state.slave.io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave");
         step = stopped ? maria_history_advance_slave_position(d) : DATA_STEP_FAILED;
@@ -98,8 +96,7 @@ static enum data_step_result start_replication(struct data_context *d, const cha
         }
         if (m->sql_code == MARIA_ERROR_NO_MASTER_INFO || m->sql_code == MARIA_ERROR_RELAY_LOG_INIT)
                 m->relay_lost = true;
-        data_set_status(d, "cannot replicate from %s: %s", owner->name, m->sql_error);
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "cannot replicate from %s: %s", owner->name, m->sql_error);
 }
 
 /* Returns true if the server's replication settings (account, TLS and delay) are the desired ones, and false
@@ -133,8 +130,7 @@ static enum data_step_result restart_sql_thread(struct data_context *d)
         if (s->sql_error == 0 || maria_try_idempotent_mode(d)) {
                 if (maria_execute(m, "start slave sql_thread"))
                         return DATA_STEP_PENDING;
-                data_set_status(d, "cannot start the replication SQL thread: %s", m->sql_error);
-                return DATA_STEP_FAILED;
+                return data_fail_step(d, "cannot start the replication SQL thread: %s", m->sql_error);
         }
         if (data_now_ms() > m->sql_restarted_at + SQL_THREAD_RESTART_WINDOW_MS)
                 m->sql_restarts = 0;
@@ -219,22 +215,18 @@ static enum data_step_result handle_io_thread_state(struct data_context *d)
                         return handle_divergence(d);
                 break; /* The I/O thread is retrying. */
         case ERROR_SAME_SERVER_ID:
-                if (!maria_execute(m, "set global server_id = %u", maria_random_id())) {
-                        data_set_status(
+                if (!maria_execute(m, "set global server_id = %u", maria_random_id()))
+                        return data_fail_step(
                                 d,
                                 "this replica has the same server_id as %s, and haven cannot change the value: %s",
                                 owner, m->sql_error);
-                        return DATA_STEP_FAILED;
-                }
                 break;
         default:
                 data_set_status(d, "cannot connect to %s for replication: %s", owner, s->io_error_text);
                 break;
         }
-        if (!s->io_running && !maria_execute(m, "start slave io_thread")) {
-                data_set_status(d, "cannot replicate from %s: %s", owner, m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (!s->io_running && !maria_execute(m, "start slave io_thread"))
+                return data_fail_step(d, "cannot replicate from %s: %s", owner, m->sql_error);
         if (s->io_error == 0 && !s->io_connected)
                 data_set_status(d, "connecting to %s", owner);
         return s->io_running ? DATA_STEP_DONE : DATA_STEP_PENDING;
@@ -318,10 +310,8 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
         }
         if (same && s->uses_gtid && !is_replication_config_current(d, user) && s->sql_running &&
             !maria_relay_is_applied(m)) {
-                if (s->io_running && !maria_stop_io_thread(m)) {
-                        data_set_status(d, "cannot stop replication: %s", m->sql_error);
-                        return DATA_STEP_FAILED;
-                }
+                if (s->io_running && !maria_stop_io_thread(m))
+                        return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
                 data_set_status(d, "applying the relay log");
                 return DATA_STEP_PENDING;
         }

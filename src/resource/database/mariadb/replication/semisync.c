@@ -165,8 +165,7 @@ static enum data_step_result update_sync_replica(struct data_context *d)
         }
         if (good)
                 return DATA_STEP_DONE;
-        data_set_status(d, "cannot change the synchronous replica: %s", m->sql_error);
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "cannot change the synchronous replica: %s", m->sql_error);
 }
 
 /* Pauses writes while a replica outside the cluster acknowledges commits, and returns true while they are

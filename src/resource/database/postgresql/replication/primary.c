@@ -48,20 +48,14 @@ static enum data_step_result create_database(struct data_context *d)
         }
         data_job_clear(d);
         pg_find_installation(d);
-        if (pg->install.bin_dir[0] == '\0') {
-                data_set_status(
+        if (pg->install.bin_dir[0] == '\0')
+                return data_fail_step(
                         d,
                         "PostgreSQL is not installed on this node; install postgresql, or set 'programs' in haven.conf to the directory of its executables");
-                return DATA_STEP_FAILED;
-        }
         text_format(program, sizeof(program), "%s/initdb", pg->install.bin_dir);
         text_format(owner, sizeof(owner), "--username=%s", d->settings.user);
-        int r = data_job_start(d, "initdb", argv, NULL);
-        if (r == 0)
-                data_set_status(d, "creating an empty database");
-        else
-                data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
-        return r == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+        data_set_status(d, "creating an empty database");
+        return data_job_start_step(d, "initdb", argv, NULL);
 }
 
 /* Waits for the promotion to complete. PostgreSQL removes standby.signal before it accepts writes, and haven
@@ -171,8 +165,7 @@ enum data_step_result pg_promote(struct data_context *d)
 
                         pg_copy_error_message(pg->conn, why, sizeof(why));
                         data_end_primary_epoch(d);
-                        data_set_status(d, "cannot promote the server: %s", why);
-                        return DATA_STEP_FAILED;
+                        return data_fail_step(d, "cannot promote the server: %s", why);
                 }
         } else {
                 repeat_promotion_request(d);
@@ -352,12 +345,10 @@ enum data_step_result pg_prepare_primary(struct data_context *d)
         if (!pg_clone_cancel(d))
                 return DATA_STEP_PENDING;
         data_job_clear(d);
-        if (pg->replacing) {
-                data_set_status(
+        if (pg->replacing)
+                return data_fail_step(
                         d,
                         "cannot become the primary: the data is incomplete, because pg_rewind was interrupted. Make another node the primary; this node then copies the data from that node");
-                return DATA_STEP_FAILED;
-        }
         if (pg->needs_restart) {
                 step = pg_stop_server(d);
                 pg->needs_restart = step != DATA_STEP_DONE;

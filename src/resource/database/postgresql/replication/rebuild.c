@@ -116,15 +116,12 @@ static enum data_step_result start_deletion(struct data_context *d)
         memcpy(argv, command, sizeof(command));
         for (size_t i = 0; i < paths.gl_pathc; i++)
                 argv[ARRAY_SIZE(command) + i] = paths.gl_pathv[i];
-        int r = data_job_start(d, REMOVE_JOB, argv, NULL);
+        data_set_status(d, "deleting the old data to make room for the new copy");
+        enum data_step_result step = data_job_start_step(d, REMOVE_JOB, argv, NULL);
         free(argv);
         globfree(&paths);
-        rebuild_state.deleted = r == 0;
-        if (r == 0)
-                data_set_status(d, "deleting the old data to make room for the new copy");
-        else
-                data_set_status(d, "cannot run %s: %s", command[0], data_error_text(-r));
-        return r == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+        rebuild_state.deleted = step != DATA_STEP_FAILED;
+        return step;
 }
 
 /* Prepares the deletion of the data. Afterwards, no server is started on the partly deleted directory, not
@@ -169,15 +166,13 @@ enum data_step_result pg_rebuild_prepare(struct data_context *d)
                 return DATA_STEP_PENDING;
         if (!deletion_frees_enough_space(d))
                 return DATA_STEP_DONE;
-        if (!rebuild_state.accept_loss && !pg_primary_has_all_data(d, d->desired.owner)) {
-                data_set_status(d,
-                                "the disk has no room for a second copy, and the old data might contain "
-                                "changes that %s lacks; free at least %llu MB. To delete the old data "
-                                "instead, repeat the command with --accept-loss",
-                                data_primary_name(d),
-                                (unsigned long long)pg->space_shortage[0].bytes / 1000000 + 1);
-                return DATA_STEP_FAILED;
-        }
+        if (!rebuild_state.accept_loss && !pg_primary_has_all_data(d, d->desired.owner))
+                return data_fail_step(
+                        d,
+                        "the disk has no room for a second copy, and the old data might contain "
+                        "changes that %s lacks; free at least %llu MB. To delete the old data "
+                        "instead, repeat the command with --accept-loss",
+                        data_primary_name(d), (unsigned long long)pg->space_shortage[0].bytes / 1000000 + 1);
         enum data_step_result step = pg_stop_server(d);
         if (step == DATA_STEP_DONE)
                 step = prepare_data_deletion(d);

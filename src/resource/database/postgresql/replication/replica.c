@@ -66,11 +66,10 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
                         pg->needs_clone = true;
                         return DATA_STEP_PENDING;
                 }
-                data_set_status(
+                return data_fail_step(
                         d,
                         "%s contains another database, not a copy of the database on %s. haven does not overwrite an unrelated database. To make this node a replica, stop havend on this node, move the directory away, and start havend again",
                         d->settings.data, owner);
-                return DATA_STEP_FAILED;
         default: return DATA_STEP_PENDING;
         }
 }

@@ -61,8 +61,7 @@ static enum data_step_result start_job(struct data_context *d, const char *name,
 
         if (r == 0 || r == -EBUSY)
                 return DATA_STEP_PENDING;
-        data_set_status(d, "cannot run %s: %s", argv[0], data_error_text(-r));
-        return DATA_STEP_FAILED;
+        return data_fail_step(d, "cannot run %s: %s", argv[0], data_error_text(-r));
 }
 
 /* Starts a job that deletes unfinished copies and discarded data on all disks. Returns DATA_STEP_DONE if
@@ -121,12 +120,10 @@ static enum data_step_result start_clone(struct data_context *d)
         size_t count;
 
         pg_find_installation(d);
-        if (pg->install.bin_dir[0] == '\0') {
-                data_set_status(
+        if (pg->install.bin_dir[0] == '\0')
+                return data_fail_step(
                         d,
                         "PostgreSQL is not installed on this node; install postgresql, or set 'programs' in haven.conf to the directory of its executables");
-                return DATA_STEP_FAILED;
-        }
         if (pg->postmaster.pid == 0 && d->server.pid == 0 && !pg->postmaster.has_orphans &&
             !pg_layout_move_into_place(d))
                 return DATA_STEP_FAILED;

@@ -9,7 +9,6 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/database/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -142,7 +141,7 @@ static void ignore_other_entries(const struct data_context *d, struct argument_l
                 ignore_unless_database_entry(list, e->d_name, strlen(e->d_name));
 }
 
-bool pg_manifest_start_verification(struct data_context *d)
+enum data_step_result pg_manifest_start_verification(struct data_context *d)
 {
         static const char *const options[] = {"--quiet", "--exit-on-error", "--no-parse-wal"};
         char *environment[] = {(char[]){"LC_ALL=C"}, NULL}; /* The output is parsed. */
@@ -155,14 +154,11 @@ bool pg_manifest_start_verification(struct data_context *d)
         for (size_t i = 0; i < ARRAY_SIZE(options); i++)
                 add_argument(&list, options[i], "", 0);
         ignore_other_entries(d, &list);
-        int r = data_job_start(d, PG_VERIFY_JOB, list.argv, environment);
-        if (r == 0)
-                data_set_status(d, "verifying the backup against its manifest");
-        else
-                data_set_status(d, "cannot run %s: %s", list.argv[0], data_error_text(-r));
+        data_set_status(d, "verifying the backup against its manifest");
+        enum data_step_result step = data_job_start_step(d, PG_VERIFY_JOB, list.argv, environment);
         for (size_t i = 0; i < list.count; i++)
                 free(list.argv[i]);
-        return r == 0;
+        return step;
 }
 
 bool pg_manifest_finish_verification(struct data_context *d)
