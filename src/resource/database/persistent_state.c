@@ -100,6 +100,12 @@ static int save_json_file(const char *path, json_t *json, bool reserve)
                        : file_replace(path, text, n, 0600);
 }
 
+char *data_state_path(const struct data_settings *s, const char *name, char *to, size_t size)
+{
+        text_format(to, size, "%.*s/%s", (int)(strrchr(s->memory, '/') - s->memory), s->memory, name);
+        return to;
+}
+
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory)
 {
         struct data_persistent_state m = {0};

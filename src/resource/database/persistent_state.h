@@ -40,6 +40,8 @@ struct data_persistent_state {
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
 
+/* Builds the path of `name` in the directory of the state file. Returns `to`. */
+char *data_state_path(const struct data_settings *s, const char *name, char *to, size_t size);
 /* Reads the state file. A missing file yields an empty state. Returns 0 or a negative errno; -EBADMSG means
  * that the file is damaged or belongs to another cluster, group, resource or node. */
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory);

@@ -45,10 +45,7 @@ static struct {
 
 static const char *pause_file_path(const struct data_context *d, char path[static DATA_PATH_SIZE + 8])
 {
-        const char *memory = d->settings.memory;
-
-        text_format(path, DATA_PATH_SIZE + 8, "%.*s/pause", (int)(strrchr(memory, '/') - memory), memory);
-        return path;
+        return data_state_path(&d->settings, "pause", path, DATA_PATH_SIZE + 8);
 }
 
 static void save_pause_state(const struct data_context *d)

@@ -319,11 +319,10 @@ static bool repair_accounts_now(struct data_context *d)
         return good;
 }
 
-/* Returns true if a node that should be polling this server has no active session. A node polls twice per
- * second. An idle session does not count, because it can be left over from before the node lost power. */
-static bool is_any_node_not_polling(struct data_context *d)
+bool maria_is_any_node_not_polling(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
+        char user[MARIA_USER_SIZE];
 
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
                 if (i == d->settings.self || d->settings.node[i].name[0] == '\0' ||
@@ -331,9 +330,8 @@ static bool is_any_node_not_polling(struct data_context *d)
                         continue;
                 if (!maria_query_has_row(
                             m,
-                            "select id from information_schema.processlist where user = '" MARIA_ASYNC_USER_PREFIX
-                            "%s' and command not like 'Binlog%%' and time < 5",
-                            d->settings.node[i].name))
+                            "select id from information_schema.processlist where user = '%s' and command not like 'Binlog%%' and time < 5",
+                            maria_account_name(&d->settings, MARIA_ASYNC_USER_PREFIX, i, user)))
                         return true;
         }
         return false;
@@ -348,7 +346,7 @@ static void unblock_hosts_if_needed(struct data_context *d)
         char aborted[sizeof(m->accounts.aborted_connects)];
 
         if (m->config.skip_name_resolve || data_now_ms() < m->accounts.unblock_next ||
-            !is_any_node_not_polling(d) ||
+            !maria_is_any_node_not_polling(d) ||
             !maria_query_string(
                     m, aborted, sizeof(aborted),
                     "select variable_value from information_schema.global_status where variable_name = 'aborted_connects'") ||

@@ -34,6 +34,9 @@ bool maria_accounts_create(struct data_context *d);
 /* Checks and repairs haven's database accounts every few seconds, because a restored dump or an administrator
  * can remove them. */
 void maria_accounts_repair(struct data_context *d);
+/* Returns true if a node that should be polling this server has no active session. A node polls twice per
+ * second. An idle session does not count, because it can be left over from before the node lost power. */
+bool maria_is_any_node_not_polling(struct data_context *d);
 /* If the audit plugin logs every query, adds the accounts that poll the server to server_audit_excl_users. */
 void maria_accounts_exclude_from_audit(struct data_context *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns

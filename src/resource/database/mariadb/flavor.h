@@ -9,6 +9,8 @@
 #define MARIA_PEER_QUERY_SIZE 2048
 
 struct maria_cmdline;
+struct maria_conflicts;
+struct maria_file_options;
 struct maria_peer;
 struct maria_table_counts;
 
@@ -59,6 +61,11 @@ struct maria_flavor {
                                             char *names, size_t size);
         /* Returns a command that fails if the server rejects its option files. */
         char *const *(*build_validation_command)(const struct data_context *d);
+        /* Calls maria_add_conflict() for everything that keeps haven from taking control of the server. */
+        void (*find_conflicts)(struct data_context *d, const struct maria_file_options *file,
+                               struct maria_conflicts *conflicts);
+        /* For `haven check`: prints what haven changes besides the options. */
+        void (*print_changes)(struct data_context *d, const struct maria_file_options *file);
 
         /* The server. A function that returns bool sets the status text or `sql_error` on failure. */
         bool kill_completes_commit;     /* KILL reports success for a commit that lacks its acknowledgment. */

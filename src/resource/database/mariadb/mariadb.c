@@ -79,6 +79,8 @@ const struct maria_flavor maria_flavor = {
         .locked_files = (const char *const[]){"ibdata1", "aria_log_control", NULL},
         .find_nontransactional_tables = maria_find_nontransactional_tables,
         .build_validation_command = maria_build_validation_command,
+        .find_conflicts = maria_find_conflicts,
+        .print_changes = maria_print_changes,
         .kill_completes_commit = true,
         .build_command_line = maria_cmdline_build,
         .start_creation = maria_start_creation,
@@ -162,12 +164,9 @@ static int engine_init(struct data_context *d)
                 return -ENOENT;
         }
         derive_password(&d->settings, engine_state.password);
-        text_copy(engine_state.log_path, sizeof(engine_state.log_path), d->settings.memory);
-        char *slash = strrchr(engine_state.log_path, '/');
-        size_t at = slash == NULL ? 0 : (size_t)(slash + 1 - engine_state.log_path);
-        text_copy(engine_state.log_path + at, sizeof(engine_state.log_path) - at, "mariadb.log");
-        text_format(engine_state.options_path, sizeof(engine_state.options_path), "%.*smariadb.cnf", (int)at,
-                    engine_state.log_path);
+        data_state_path(&d->settings, "mariadb.log", engine_state.log_path, sizeof(engine_state.log_path));
+        data_state_path(&d->settings, "mariadb.cnf", engine_state.options_path,
+                        sizeof(engine_state.options_path));
         int r = maria_clone_resume_install(d);
         maria_read_on_disk_state(d);
         maria_invalidate_if_crashed(d);

@@ -132,13 +132,27 @@ void maria_update_saved_state(struct data_context *d)
         write_saved_state(d, &new);
 }
 
-int maria_save_primary_role(struct data_context *d)
+static int save_primary_role(struct data_context *d)
 {
         struct saved_state n = {.role = 'l', .position = maria_get_engine(d)->state.current_pos};
 
         maria_get_engine(d)->next_recorded_position = n.position;
         maria_read_boot_id(n.boot_id);
         return write_saved_state(d, &n);
+}
+
+bool maria_record_promotion(struct data_context *d)
+{
+        int r = maria_write_group_marker(&d->settings);
+
+        if (r == 0)
+                r = save_primary_role(d);
+        if (r != 0)
+                data_set_status(
+                        d,
+                        "cannot promote the server, because the promotion cannot be recorded in %s or %s: %s",
+                        d->settings.data, d->settings.memory, data_error_text(-r));
+        return r == 0 && data_role_enter_epoch(d);
 }
 
 int maria_save_replica_role(struct data_context *d)

@@ -15,9 +15,9 @@ bool maria_is_behind_saved_position(struct data_context *d, const struct gtid_se
 /* Saves the server's GTID position and role in the state file, periodically and when the role changes. Called
  * by maria_inspect(). */
 void maria_update_saved_state(struct data_context *d);
-/* Records in the state file that the server is the primary. Must be called before the server accepts writes.
- * Returns 0 or a negative errno. */
-int maria_save_primary_role(struct data_context *d);
+/* Records that the data belongs to the group and that the server is the primary, and enters the epoch. Must be
+ * called before the server accepts writes. Returns false and sets the status text on failure. */
+bool maria_record_promotion(struct data_context *d);
 /* Records in the state file that the server is a replica. Must be called before the replica acknowledges
  * anything. Returns 0 or a negative errno. */
 int maria_save_replica_role(struct data_context *d);

@@ -206,23 +206,12 @@ enum data_step_result mysqld_accounts_reconcile(struct data_context *d)
 static void unblock_hosts_if_needed(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char user[MARIA_USER_SIZE];
 
         if (m->config.skip_name_resolve || data_now_ms() < m->accounts.unblock_next)
                 return;
         m->accounts.unblock_next = data_now_ms() + UNBLOCK_INTERVAL_MS;
-        for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
-                if (i == d->settings.self || d->settings.node[i].name[0] == '\0' ||
-                    (!m->state.is_primary && i != d->desired.owner))
-                        continue;
-                if (!maria_query_has_row(
-                            m,
-                            "select id from information_schema.processlist where user = '%s' and command not like 'Binlog%%' and time < 5",
-                            maria_account_name(&d->settings, MARIA_ASYNC_USER_PREFIX, i, user))) {
-                        maria_execute(m, "set global host_cache_size = @@global.host_cache_size");
-                        return;
-                }
-        }
+        if (maria_is_any_node_not_polling(d))
+                maria_execute(m, "set global host_cache_size = @@global.host_cache_size");
 }
 
 void mysqld_accounts_repair(struct data_context *d)

@@ -15,19 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONFLICTS_MAX 16
 /* The first release that can execute DDL statements during a full copy, and has the present names of the plugins. */
 #define VERSION_MIN 80027
-
-struct conflict_list {
-        size_t count;
-        char text[CONFLICTS_MAX][DATA_TEXT_SIZE];
-};
-
-static char *add_conflict(struct conflict_list *o)
-{
-        return o->text[o->count < CONFLICTS_MAX ? o->count++ : CONFLICTS_MAX - 1];
-}
 
 static bool has_data_file(const struct data_settings *s, const char *name)
 {
@@ -135,24 +124,23 @@ static const char *find_objection(const struct maria_file_options *file, const c
         return NULL;
 }
 
-static void find_network_conflicts(const struct data_settings *s, struct conflict_list *o)
+static void find_network_conflicts(const struct data_settings *s, struct maria_conflicts *conflicts)
 {
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (strchr(s->node[i].address, ':') != NULL) {
-                        text_format(
-                                add_conflict(o), DATA_TEXT_SIZE,
+                        maria_add_conflict(
+                                conflicts,
                                 "the first address of node %s is an IPv6 address, which the clone plugin cannot connect to; list an IPv4 address first",
                                 s->node[i].name);
                         break;
                 }
         if (s->tls == DATA_TLS_VERIFY && access(s->ca, R_OK) == -1)
-                text_format(add_conflict(o), DATA_TEXT_SIZE,
-                            "user %s cannot read the replication-ca file %s: %s", s->user, s->ca,
-                            data_error_text(errno));
+                maria_add_conflict(conflicts, "user %s cannot read the replication-ca file %s: %s", s->user,
+                                   s->ca, data_error_text(errno));
 }
 
-static void find_conflicts(struct data_context *d, const struct maria_file_options *file,
-                           struct conflict_list *o)
+void mysqld_find_conflicts(struct data_context *d, const struct maria_file_options *file,
+                           struct maria_conflicts *conflicts)
 {
         const struct maria_config *c = &maria_get_engine(d)->config;
         char why[DATA_TEXT_SIZE];
@@ -162,36 +150,23 @@ static void find_conflicts(struct data_context *d, const struct maria_file_optio
                 const char *objection = find_objection(file, each->name, each->value);
 
                 if (objection != NULL)
-                        text_format(add_conflict(o), DATA_TEXT_SIZE,
-                                    "%s = %s is not supported, because %s; remove that option", each->name,
-                                    each->value, objection);
+                        maria_add_conflict(conflicts,
+                                           "%s = %s is not supported, because %s; remove that option",
+                                           each->name, each->value, objection);
         }
         if (c->external_data_option[0] != '\0')
-                text_format(
-                        add_conflict(o), DATA_TEXT_SIZE,
+                maria_add_conflict(
+                        conflicts,
                         "%s is not supported, because a replica receives only the files in the data directory %s; move the files into the data directory, and remove that option",
                         c->external_data_option, d->settings.data);
         if (!maria_validate_options(d, why))
-                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
+                maria_add_conflict(conflicts, "%s", why);
         if (!has_only_innodb_tables(&d->settings, why))
-                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
-        find_network_conflicts(&d->settings, o);
+                maria_add_conflict(conflicts, "%s", why);
+        find_network_conflicts(&d->settings, conflicts);
 }
 
-bool mysqld_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE])
-{
-        struct maria_file_options file;
-        struct conflict_list o = {0};
-
-        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0)
-                return false;
-        find_conflicts(d, &file, &o);
-        maria_options_free(&file);
-        text_copy(why, DATA_TEXT_SIZE, o.text[0]);
-        return o.count == 0;
-}
-
-static void print_changes_besides_options(struct data_context *d)
+void mysqld_print_changes(struct data_context *d, const struct maria_file_options *file)
 {
         static struct maria_cmdline o;
         struct mysqld_persisted persisted;
@@ -208,27 +183,4 @@ static void print_changes_besides_options(struct data_context *d)
                "NODE and " MYSQLD_CLONE_USER
                " (only the nodes can use them), and the account '%s'@'localhost' if it does not exist\n",
                d->settings.user);
-}
-
-/* The options that haven overrides are not listed for a server that haven already controls. */
-void mysqld_print_compatibility(struct data_context *d)
-{
-        struct maria_file_options file;
-        struct conflict_list o = {0};
-        char why[DATA_TEXT_SIZE];
-
-        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0) {
-                printf("incompatible: %s\n", why);
-                return;
-        }
-        find_conflicts(d, &file, &o);
-        for (size_t i = 0; i < o.count; i++)
-                printf("incompatible: %s\n", text_sanitize(o.text[i]));
-        maria_get_engine(d)->may_try = o.count == 0;
-        maria_print_ignored_unit_options();
-        if (!maria_data_belongs_to_group(&d->settings)) {
-                maria_print_overrides(d, &file);
-                print_changes_besides_options(d);
-        }
-        maria_options_free(&file);
 }

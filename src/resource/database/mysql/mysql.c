@@ -7,6 +7,7 @@
 #include "resource/database/mysql/table_scan.h"
 
 #include "base/text.h"
+#include "resource/database/mariadb/config/compatibility.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -75,6 +76,8 @@ const struct maria_flavor maria_flavor = {
         .is_node_file = mysqld_is_node_file,
         .find_nontransactional_tables = mysqld_find_nontransactional_tables,
         .build_validation_command = mysqld_build_validation_command,
+        .find_conflicts = mysqld_find_conflicts,
+        .print_changes = mysqld_print_changes,
         .shutdown_completes_commit = true,
         .build_command_line = mysqld_build_command_line,
         .prepare_start = mysqld_prepare_start,
@@ -135,7 +138,7 @@ static void check_config(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         if (detect_installation(d, why))
-                mysqld_print_compatibility(d);
+                maria_print_compatibility(d);
         else
                 printf("incompatible: %s\n", text_sanitize(why));
 }
@@ -143,7 +146,6 @@ static void check_config(struct data_context *d)
 static int engine_init(struct data_context *d)
 {
         struct maria_engine *m = &engine_state.base;
-        const char *memory = d->settings.memory;
         char why[DATA_TEXT_SIZE];
 
         /* Keep the client library from parsing the system's CA certificates for each connection. */
@@ -156,13 +158,12 @@ static int engine_init(struct data_context *d)
         }
         /* Refuse an incompatible server before haven has taken control of it, so that it keeps running. */
         if (!detect_installation(d, why) ||
-            (!maria_data_belongs_to_group(&d->settings) && !mysqld_is_compatible(d, why))) {
+            (!maria_data_belongs_to_group(&d->settings) && !maria_is_compatible(d, why))) {
                 data_set_status(d, "%s", why);
                 return -ENOENT;
         }
         derive_password(&d->settings, m->password);
-        text_format(m->log_path, sizeof(m->log_path), "%.*s/mysql.log", (int)(strrchr(memory, '/') - memory),
-                    memory);
+        data_state_path(&d->settings, "mysql.log", m->log_path, sizeof(m->log_path));
         /* The distribution's AppArmor profile lets the server read the data directory, but not haven's state. */
         text_format(m->options_path, sizeof(m->options_path), "%s/" MARIA_PRIVATE_DIR "/mysql.cnf",
                     d->settings.data);

@@ -85,10 +85,9 @@ bool mysqld_add_scratch_command(struct data_context *d, struct maria_cmdline *o,
 bool mysqld_accept_installation(const struct data_settings *s, const char *server, const char *banner,
                                 unsigned version, char why[static DATA_TEXT_SIZE]);
 bool mysqld_accept_restored_data(struct data_context *d);
-/* Returns false, with the first reason in `why`, if haven must not take control of the server. */
-bool mysqld_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE]);
-/* Prints the lines of `haven check`. */
-void mysqld_print_compatibility(struct data_context *d);
+void mysqld_find_conflicts(struct data_context *d, const struct maria_file_options *file,
+                           struct maria_conflicts *conflicts);
+void mysqld_print_changes(struct data_context *d, const struct maria_file_options *file);
 
 /* server.c */
 bool mysqld_is_node_file(const char *name);

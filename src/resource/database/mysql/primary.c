@@ -2,8 +2,6 @@
 #include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mysql/mysqld.h"
 
-#include "resource/database/error_text.h"
-
 static bool add_variable_to_set(struct maria_engine *m, const char *variable, struct mysqld_gtids *s)
 {
         auto_free_result MYSQL_RES *result = maria_query(m, "select @@global.%s", variable);
@@ -68,20 +66,6 @@ static bool begin_new_history_if_needed(struct data_context *d)
         return true;
 }
 
-static bool record_promotion(struct data_context *d)
-{
-        int r = maria_write_group_marker(&d->settings);
-
-        if (r == 0)
-                r = maria_save_primary_role(d);
-        if (r != 0)
-                data_set_status(
-                        d,
-                        "cannot promote the server, because the promotion cannot be recorded in %s or %s: %s",
-                        d->settings.data, d->settings.memory, data_error_text(-r));
-        return r == 0 && data_role_enter_epoch(d);
-}
-
 /* haven must turn off super_read_only to change its accounts, and privileged clients can write from then on. Commits
  * therefore begin to wait first (replication rule K4). The SELECT fails while a client holds the global read lock. */
 static bool prepare_for_writes(struct data_context *d)
@@ -104,7 +88,7 @@ enum data_step_result mysqld_promote(struct data_context *d)
                 return step;
         if (!begin_new_history_if_needed(d))
                 return mysqld_report_failure(d, "promote the server");
-        if (!record_promotion(d))
+        if (!maria_record_promotion(d))
                 return DATA_STEP_FAILED;
         if (!prepare_for_writes(d) || !maria_execute(m, "set global read_only = 0")) {
                 step = mysqld_report_failure(d, "promote the server");

@@ -132,8 +132,6 @@ static void find_programs(struct pg_installation *p, int version)
 static void choose_log_file(const struct data_context *d, struct pg_installation *p, int version,
                             const char *name)
 {
-        char memory[DATA_PATH_SIZE];
-
         if (name[0] != '\0') {
                 text_format(p->log, sizeof(p->log), "/var/log/postgresql/postgresql-%d-%s.log", version,
                             name);
@@ -143,16 +141,14 @@ static void choose_log_file(const struct data_context *d, struct pg_installation
                         return;
                 }
         }
-        text_copy(memory, sizeof(memory), d->settings.memory);
-        *strrchr(memory, '/') = '\0';
-        text_format(p->log, sizeof(p->log), "%s/postgresql.log", memory);
+        data_state_path(&d->settings, "postgresql.log", p->log, sizeof(p->log));
 }
 
 void pg_find_installation(struct data_context *d)
 {
         struct pg_installation *p = &pg_get_engine(d)->install;
         int data_version = pg_data_version(d), version = data_version, named = 0;
-        char name[DATA_NAME_SIZE] = "", memory[DATA_PATH_SIZE];
+        char name[DATA_NAME_SIZE] = "";
         bool debian = parse_debian_data_path(d, &named, name);
 
         if (version == 0 && debian)
@@ -175,9 +171,7 @@ void pg_find_installation(struct data_context *d)
                 text_format(p->config, sizeof(p->config), "%s/postgresql.conf", d->settings.data);
         if (p->log[0] == '\0')
                 choose_log_file(d, p, named, debian ? name : "");
-        text_copy(memory, sizeof(memory), d->settings.memory);
-        *strrchr(memory, '/') = '\0';
-        text_format(p->passfile, sizeof(p->passfile), "%s/replica.pgpass", memory);
+        data_state_path(&d->settings, "replica.pgpass", p->passfile, sizeof(p->passfile));
 }
 
 bool pg_check_program_version(struct data_context *d)

@@ -302,6 +302,14 @@ enum data_step_result maria_continue_copy(struct data_context *d)
 
 /* The primary's side. */
 
+static void log_send_failure(struct data_context *d, const char *why)
+{
+        data_log_event(
+                d,
+                "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
+                why);
+}
+
 /* Writes an option file for mariabackup that contains only the server's options. The groups [client] and
  * [mariabackup] are meant for the administrator's own programs. Their options could direct mariabackup to
  * another server, compress the copy or omit databases from it. */
@@ -316,10 +324,7 @@ static bool write_backup_option_file(struct data_context *d, char option[static 
         text_format(option, MARIA_PATH_SIZE, "--defaults-file=%s", path);
         if (maria_config_write_server_options(&d->settings, &m->config, path, why))
                 return true;
-        data_log_event(
-                d,
-                "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
-                why);
+        log_send_failure(d, why);
         m->next_clone_send = data_now_ms() + 5000;
         return false;
 }
@@ -335,10 +340,7 @@ void maria_serve_clone_requests(struct data_context *d)
                 return;
         if (d->job.name != NULL) {
                 if (d->job.status != 0)
-                        data_log_event(
-                                d,
-                                "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
-                                describe_job_failure(d->job.output_tail, line));
+                        log_send_failure(d, describe_job_failure(d->job.output_tail, line));
                 /* Wait before sending another copy. A replica requests a copy by holding a user lock, and
                  * releases that lock only shortly after the transfer. Until then, the lock would look like a
                  * new request. */
@@ -351,10 +353,7 @@ void maria_serve_clone_requests(struct data_context *d)
         uint8_t node = (uint8_t)__builtin_ctzll(m->state.clone_requests);
         const struct data_node *to = &d->settings.node[node];
         if (!maria_accounts_prepare_clone(d, node)) {
-                data_log_event(
-                        d,
-                        "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
-                        m->sql_error);
+                log_send_failure(d, m->sql_error);
                 m->next_clone_send = data_now_ms() + 5000;
                 return;
         }

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <glob.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -19,14 +20,21 @@
 
 #define CONFLICTS_MAX 16
 
-struct conflict_list {
+struct maria_conflicts {
         size_t count;
         char text[CONFLICTS_MAX][DATA_TEXT_SIZE];
 };
 
-static char *add_conflict(struct conflict_list *o)
+void maria_add_conflict(struct maria_conflicts *conflicts, const char *format, ...)
 {
-        return o->text[o->count < CONFLICTS_MAX ? o->count++ : CONFLICTS_MAX - 1];
+        char *text =
+                conflicts->text[conflicts->count < CONFLICTS_MAX ? conflicts->count++ : CONFLICTS_MAX - 1];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, DATA_TEXT_SIZE, format, args);
+        va_end(args);
+        text_trim_partial_utf8(text);
 }
 
 static bool is_option_on(const char *value)
@@ -34,7 +42,7 @@ static bool is_option_on(const char *value)
         return value != NULL && maria_value_is_on(value);
 }
 
-static void find_option_conflicts(const struct maria_file_options *file, struct conflict_list *o)
+static void find_option_conflicts(const struct maria_file_options *file, struct maria_conflicts *conflicts)
 {
         static const char *const switches[][2] = {
                 {"skip-grant-tables", "haven needs accounts for replication"},
@@ -45,18 +53,17 @@ static void find_option_conflicts(const struct maria_file_options *file, struct 
 
         for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
                 if (is_option_on(maria_option_value(file, switches[i][0])))
-                        text_format(add_conflict(o), DATA_TEXT_SIZE,
-                                    "%s is not supported, because %s; remove that option", switches[i][0],
-                                    switches[i][1]);
+                        maria_add_conflict(conflicts, "%s is not supported, because %s; remove that option",
+                                           switches[i][0], switches[i][1]);
         if (recovery != NULL && atoi(recovery) > 0)
-                text_format(
-                        add_conflict(o), DATA_TEXT_SIZE,
+                maria_add_conflict(
+                        conflicts,
                         "innodb-force-recovery = %s is not supported, because it prevents crash recovery; remove that option",
                         recovery);
 }
 
 static void find_tls_conflicts(const struct data_context *d, const struct maria_file_options *file,
-                               struct conflict_list *o)
+                               struct maria_conflicts *conflicts)
 {
         const struct maria_engine *m = d->engine_state;
         const char *ssl = maria_option_value(file, "ssl");
@@ -65,13 +72,12 @@ static void find_tls_conflicts(const struct data_context *d, const struct maria_
 
         if (d->settings.tls != DATA_TLS_PREFER &&
             ((ssl != NULL && !is_option_on(ssl)) || !(has_certificate || generates)))
-                text_copy(
-                        add_conflict(o), DATA_TEXT_SIZE,
+                maria_add_conflict(
+                        conflicts,
                         "the setting 'replication-tls' requires TLS, but MariaDB's option files do not enable it; set ssl_cert and ssl_key in an option file");
         if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
-                text_format(add_conflict(o), DATA_TEXT_SIZE,
-                            "user %s cannot read the replication-ca file %s: %s", d->settings.user,
-                            d->settings.ca, data_error_text(errno));
+                maria_add_conflict(conflicts, "user %s cannot read the replication-ca file %s: %s",
+                                   d->settings.user, d->settings.ca, data_error_text(errno));
 }
 
 static bool has_other_nodes(const struct data_settings *s)
@@ -84,57 +90,57 @@ static bool has_other_nodes(const struct data_settings *s)
 
 /* Finds tables that were created with DATA DIRECTORY. For such a table, the database directory has only an
  * .isl file with the path. */
-static void find_external_tables(const struct data_settings *s, struct conflict_list *o)
+static void find_external_tables(const struct data_settings *s, struct maria_conflicts *conflicts)
 {
         glob_t found;
 
         if (glob(PATH_FORMAT("%s/*/*.isl", s->data), 0, NULL, &found) != 0)
                 return;
-        text_format(
-                add_conflict(o), DATA_TEXT_SIZE,
+        maria_add_conflict(
+                conflicts,
                 "tables with DATA DIRECTORY are not supported, because a replica keeps all files in %s. Recreate these tables without that option. Each has an .isl file, such as %s (tables affected: %zu)",
                 s->data, found.gl_pathv[0], found.gl_pathc);
         globfree(&found);
 }
 
-static void find_conflicts(struct data_context *d, const struct maria_file_options *file,
-                           struct conflict_list *o)
+void maria_find_conflicts(struct data_context *d, const struct maria_file_options *file,
+                          struct maria_conflicts *conflicts)
 {
         const struct maria_config *c = &maria_get_engine(d)->config;
         char why[DATA_TEXT_SIZE];
 
         if (!maria_config_is_supported(c, why))
-                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
+                maria_add_conflict(conflicts, "%s", why);
         if (!maria_validate_options(d, why))
-                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
-        find_option_conflicts(file, o);
-        find_tls_conflicts(d, file, o);
+                maria_add_conflict(conflicts, "%s", why);
+        find_option_conflicts(file, conflicts);
+        find_tls_conflicts(d, file, conflicts);
         if (c->external_data_option[0] != '\0' && has_other_nodes(&d->settings))
-                text_format(
-                        add_conflict(o), DATA_TEXT_SIZE,
+                maria_add_conflict(
+                        conflicts,
                         "%s is not supported, because a replica receives only the files in the data directory %s; move the files into the data directory, and remove that option",
                         c->external_data_option, d->settings.data);
         if (has_other_nodes(&d->settings))
-                find_external_tables(&d->settings, o);
+                find_external_tables(&d->settings, conflicts);
         if (maria_bind_needs_wildcard(&d->settings, c))
-                text_format(add_conflict(o), DATA_TEXT_SIZE,
-                            "%s prevents connections from the other nodes or to the virtual IP, and "
-                            "MariaDB before 10.11 cannot listen on a list of addresses; set "
-                            "bind-address = * and restrict access with a firewall",
-                            c->skip_networking ? "skip-networking" : "bind-address");
+                maria_add_conflict(conflicts,
+                                   "%s prevents connections from the other nodes or to the virtual IP, and "
+                                   "MariaDB before 10.11 cannot listen on a list of addresses; set "
+                                   "bind-address = * and restrict access with a firewall",
+                                   c->skip_networking ? "skip-networking" : "bind-address");
 }
 
 bool maria_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
         struct maria_file_options file;
-        struct conflict_list o = {0};
+        struct maria_conflicts conflicts = {0};
 
         if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0)
                 return false;
-        find_conflicts(d, &file, &o);
+        maria_flavor.find_conflicts(d, &file, &conflicts);
         maria_options_free(&file);
-        text_copy(why, DATA_TEXT_SIZE, o.text[0]);
-        return o.count == 0;
+        text_copy(why, DATA_TEXT_SIZE, conflicts.text[0]);
+        return conflicts.count == 0;
 }
 
 static bool is_same_value(const char *a, const char *b)
@@ -177,7 +183,8 @@ static const char *describe_option_override(const char *name, const char *value,
         return value;
 }
 
-void maria_print_overrides(struct data_context *d, const struct maria_file_options *file)
+/* Prints how the command line of the server overrides the option files. */
+static void print_overrides(struct data_context *d, const struct maria_file_options *file)
 {
         static struct maria_cmdline o;
         static char others[sizeof(o.text)];
@@ -209,7 +216,7 @@ static bool has_binary_log(const struct maria_file_options *file)
         return value != NULL && !is_same_value(value, "OFF");
 }
 
-static void print_changes_besides_options(struct data_context *d, const struct maria_file_options *file)
+void maria_print_changes(struct data_context *d, const struct maria_file_options *file)
 {
         const struct data_settings *s = &d->settings;
         const char *address = maria_find_address_needing_dns(s, &maria_get_engine(d)->config);
@@ -236,21 +243,21 @@ static void print_changes_besides_options(struct data_context *d, const struct m
 void maria_print_compatibility(struct data_context *d)
 {
         struct maria_file_options file;
-        struct conflict_list o = {0};
+        struct maria_conflicts conflicts = {0};
         char why[DATA_TEXT_SIZE];
 
         if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0) {
                 printf("incompatible: %s\n", why);
                 return;
         }
-        find_conflicts(d, &file, &o);
-        maria_get_engine(d)->may_try = o.count == 0;
-        for (size_t i = 0; i < o.count; i++)
-                printf("incompatible: %s\n", text_sanitize(o.text[i]));
+        maria_flavor.find_conflicts(d, &file, &conflicts);
+        maria_get_engine(d)->may_try = conflicts.count == 0;
+        for (size_t i = 0; i < conflicts.count; i++)
+                printf("incompatible: %s\n", text_sanitize(conflicts.text[i]));
         maria_print_ignored_unit_options();
         if (!maria_data_belongs_to_group(&d->settings)) {
-                maria_print_overrides(d, &file);
-                print_changes_besides_options(d, &file);
+                print_overrides(d, &file);
+                maria_flavor.print_changes(d, &file);
         }
         maria_options_free(&file);
 }

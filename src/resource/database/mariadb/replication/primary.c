@@ -4,8 +4,6 @@
 #include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/saved_state.h"
 
-#include "resource/database/error_text.h"
-
 /* Ends replication before a promotion. The whole relay log must be applied first, because it holds commits
  * that have been acknowledged. */
 static enum data_step_result end_replication_for_promotion(struct data_context *d)
@@ -58,15 +56,7 @@ enum data_step_result maria_promote(struct data_context *d)
         if (!maria_update_recovery_id(d) || !maria_execute(m, "set global rpl_semi_sync_slave_enabled = 0") ||
             !maria_execute(m, "set global server_id = %u", maria_random_id()) || !maria_prepare_semisync(d))
                 return data_fail_step(d, "cannot promote the server: %s", m->sql_error);
-        int r = maria_write_group_marker(&d->settings);
-        if (r == 0)
-                r = maria_save_primary_role(d);
-        if (r != 0)
-                return data_fail_step(
-                        d,
-                        "cannot promote the server, because the promotion cannot be recorded in %s or %s: %s",
-                        d->settings.data, d->settings.memory, data_error_text(-r));
-        if (!data_role_enter_epoch(d))
+        if (!maria_record_promotion(d))
                 return DATA_STEP_FAILED;
         if (!maria_execute(m, "set global read_only = 0")) {
                 data_end_primary_epoch(d);

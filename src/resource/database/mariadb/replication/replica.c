@@ -22,14 +22,6 @@
 #define RETRY_DELAY_MS               2000
 #define SQL_THREAD_RESTART_WINDOW_MS (10 * 60 * 1000)
 
-static void choose_replication_account(struct data_context *d, char user[static 64])
-{
-        const struct maria_engine *m = maria_get_engine(d);
-
-        text_format(user, 64, "%s%s", m->use_semisync ? MARIA_SYNC_USER_PREFIX : MARIA_ASYNC_USER_PREFIX,
-                    d->settings.node[d->settings.self].name);
-}
-
 static const char *trusted_ca(const struct data_context *d)
 {
         return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
@@ -277,7 +269,7 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         const struct maria_slave_status *s = &m->state.slave;
-        char user[64];
+        char user[MARIA_USER_SIZE];
 
         /* If the primary is new or has invited this node to acknowledge commits, connect with the account
          * that may do so (haven:confirm:NODE). If that account turns out to be locked,
@@ -295,7 +287,8 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
              * best available. */
             !s->io_running)
                 return maria_wait_for_promotion(d);
-        choose_replication_account(d, user);
+        maria_account_name(&d->settings, m->use_semisync ? MARIA_SYNC_USER_PREFIX : MARIA_ASYNC_USER_PREFIX,
+                           d->settings.self, user);
         bool same = maria_replicates_from(d, d->desired.owner);
         if (maria_is_delayed_replica(d) &&
             ((!s->io_running && !s->sql_running) || !is_replication_config_current(d, user)))

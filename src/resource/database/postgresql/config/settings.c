@@ -172,10 +172,7 @@ bool pg_uses_generated_config(const struct data_context *d)
  * directory, so that it is not transferred to other nodes. */
 static char *last_valid_config_path(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
-        const char *memory = d->settings.memory;
-
-        text_format(to, PG_PATH_SIZE, "%.*s/last-valid.conf", (int)(strrchr(memory, '/') - memory), memory);
-        return to;
+        return data_state_path(&d->settings, "last-valid.conf", to, PG_PATH_SIZE);
 }
 
 static void save_last_valid_config(const struct data_context *d)

@@ -41,9 +41,7 @@ char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,
         text_copy(parent, sizeof(parent), sibling_path(d, suffix, to));
         strrchr(parent, '/')[1] = '\0';
         if (access(to, F_OK) == -1 && access(parent, W_OK | X_OK) == -1)
-                text_format(to, PG_PATH_SIZE, "%.*s/%s",
-                            (int)(strrchr(d->settings.memory, '/') - d->settings.memory), d->settings.memory,
-                            suffix);
+                data_state_path(&d->settings, suffix, to, PG_PATH_SIZE);
         return to;
 }
 

@@ -185,10 +185,7 @@ static void find_unused_alt_dir_path(const char *path, bool is_old, char to[stat
 
 static char *build_state_path(const struct data_context *d, const char *name, char to[static PG_PATH_SIZE])
 {
-        const char *memory = d->settings.memory;
-
-        text_format(to, PG_PATH_SIZE, "%.*s/%s", (int)(strrchr(memory, '/') - memory), memory, name);
-        return to;
+        return data_state_path(&d->settings, name, to, PG_PATH_SIZE);
 }
 
 static int read_recorded_path(const char *record, char to[static PG_PATH_SIZE])
