@@ -26,9 +26,9 @@ if pq.found()
                      'postgresql/replication/apply_delay.c', 'postgresql/replication/divergence.c',
                      'postgresql/replication/history_check.c', 'postgresql/replication/primary.c', 'postgresql/replication/rebuild.c',
                      'postgresql/replication/replica.c', 'postgresql/replication/resync.c', 'postgresql/replication/slots.c',
-                     'postgresql/replication/failover_slots.c', 'postgresql/replication/lost_slots.c',
+                     'postgresql/replication/failover_slots.c',
                      'postgresql/replication/synchronous.c',
-                     'postgresql/replication/user_slots.c', 'postgresql/storage/backup_manifest.c',
+                     'postgresql/replication/user_slots.c',
                      'postgresql/storage/clone_destination.c', 'postgresql/storage/files.c', 'postgresql/storage/unused.c',
                      'postgresql/storage/layout.c', 'postgresql/storage/preserve_data.c', 'postgresql/storage/unlogged_stash.c',
                      'postgresql/storage/unlogged_tables.c', 'postgresql/storage/wal.c', 'postgresql/storage/wal_archive.c'),
@@ -50,7 +50,7 @@ if mariadb.found()
   maria_lib = static_library('maria', files('mariadb/accounts.c',
                      'mariadb/crash_detection.c', 'mariadb/data_directory.c', 'mariadb/directory.c',
                      'mariadb/disk_full.c', 'mariadb/exit_reason.c', 'mariadb/inspect.c',  'mariadb/operations.c',
-                     'mariadb/password_hash.c', 'mariadb/post_start.c', 'mariadb/saved_state.c', 'mariadb/scheduled_events.c',
+                     'mariadb/post_start.c', 'mariadb/saved_state.c', 'mariadb/scheduled_events.c',
                      'mariadb/server.c', 'mariadb/sessions.c', 'mariadb/sql.c', 'mariadb/table_scan.c', 'mariadb/clone/clone.c',
                      'mariadb/clone/preserve_data.c', 'mariadb/config/command_line.c', 'mariadb/config/compatibility.c',
                      'mariadb/config/network.c', 'mariadb/config/option_files.c', 'mariadb/config/readiness.c', 'mariadb/config/validate.c',
@@ -58,7 +58,7 @@ if mariadb.found()
                      'mariadb/replication/primary.c', 'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c',
                      'mariadb/replication/strict_mode.c', 'mariadb/replication/history.c', 'mariadb/replication/fetch.c',
                      'mariadb/outside_run.c', 'mariadb/roles.c', 'mariadb/clone/replace.c', 'mariadb/replication/peer_queries.c',
-                     'mariadb/replication/semisync.c', 'mariadb/upgrade.c', 'mariadb/config/trial_options.c'),
+                     'mariadb/replication/semisync.c', 'mariadb/upgrade.c'),
                      dependencies: maria_dependencies)
   maria = declare_dependency(link_with: maria_lib, dependencies: maria_dependencies)
   plugins += {'haven-data-mariadb': {

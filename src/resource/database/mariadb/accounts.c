@@ -7,11 +7,11 @@
  * accounts. */
 #include "resource/database/mariadb/accounts.h"
 #include "resource/database/mariadb/mariadb.h"
-#include "resource/database/mariadb/password_hash.h"
 
 #include "base/parse.h"
 #include "base/text.h"
 
+#include <openssl/sha.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,6 +21,7 @@
  * because such a refusal ends sooner. */
 #define HOST_NAME_ADMIT_DELAY_MS 5000
 #define UNBLOCK_INTERVAL_MS      20000
+#define PASSWORD_HASH_SIZE       42
 #define HOSTS_PER_ACCOUNT_MAX    2
 
 #define ERROR_ACCESS_DENIED       1045
@@ -52,9 +53,21 @@ struct account {
 struct account_repair_context {
         struct data_context *d;
         MYSQL_RES *existing;
-        char hash[MARIA_HASH_SIZE];
+        char hash[PASSWORD_HASH_SIZE];
         bool changed;
 };
+
+/* Computes the hash for mysql_native_password, which is SHA-1 (FIPS 180-4) applied twice. */
+static void hash_password(const char *password, char hash[static PASSWORD_HASH_SIZE])
+{
+        uint8_t once[SHA_DIGEST_LENGTH], twice[SHA_DIGEST_LENGTH];
+
+        if (!SHA1((const uint8_t *)password, strlen(password), once) || !SHA1(once, sizeof(once), twice))
+                abort();
+        hash[0] = '*';
+        for (size_t i = 0; i < SHA_DIGEST_LENGTH; i++)
+                text_format(hash + 1 + 2 * i, 3, "%02X", twice[i]);
+}
 
 static void build_expected_account(const struct data_context *d, uint8_t node, bool confirms,
                                    struct account *a)
@@ -255,7 +268,7 @@ static bool reconcile_accounts(struct data_context *d, bool any_host, bool *ret_
 
         if (good)
                 m->accounts.any_host = any_host || needs_wildcard_host(d, p.existing);
-        maria_password_hash(m->password, p.hash);
+        hash_password(m->password, p.hash);
         for (unsigned n = 0; good && n < 2 * DATA_NODES_MAX; n++) {
                 build_expected_account(d, (uint8_t)(n / 2), n % 2 == 0, &a);
                 for (size_t i = 0; good && i < a.host_count; i++)

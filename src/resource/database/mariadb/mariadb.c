@@ -2,7 +2,6 @@
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/config/command_line.h"
 #include "resource/database/mariadb/config/compatibility.h"
-#include "resource/database/mariadb/config/trial_options.h"
 #include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/operations.h"
 #include "resource/database/mariadb/replication/strict_mode.h"

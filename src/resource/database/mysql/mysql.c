@@ -1,5 +1,4 @@
 /* Entry points of haven-data's engine for MySQL 8.0 and 8.4. See engine.h and mysqld.h. */
-#include "resource/database/mariadb/config/trial_options.h"
 #include "resource/database/mariadb/operations.h"
 #include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mariadb/sessions.h"

@@ -20,7 +20,6 @@ if pq.found()
                                            '../../../../src/resource/database/postgresql/config/overrides.c', '../../../../src/resource/database/postgresql/config/settings.c',
                                            '../../../../src/resource/database/postgresql/replication/user_slots.c', '../../../../src/resource/database/postgresql/storage/wal.c',
                                            '../../../../src/resource/database/postgresql/warnings.c',
-                                           '../../../../src/resource/database/postgresql/replication/lost_slots.c',
                                            dependencies: [data_ipc, cmocka, pq.as_system()]))
 endif
 if mariadb.found()

@@ -15,6 +15,9 @@ void maria_add_conflict(struct maria_conflicts *conflicts, const char *format, .
 bool maria_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE]);
 /* Prints each incompatibility and each overridden option on a separate line, for `haven check`. */
 void maria_print_compatibility(struct data_context *d);
+/* Writes the administrator's options for the temporary server of `haven check` (trial.h). That server must not
+ * touch anything of the real one, which may be running. */
+bool maria_write_trial_options(struct data_context *d, FILE *to, const char *directory);
 
 /* MariaDB's functions of struct maria_flavor. */
 void maria_find_conflicts(struct data_context *d, const struct maria_file_options *file,

@@ -7,9 +7,11 @@
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/directory.h"
+#include "base/log.h"
 #include "base/text.h"
-#include "resource/database/postgresql/replication/lost_slots.h"
+#include "resource/database/error_text.h"
 
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -29,6 +31,73 @@ enum {
         COLUMN_SYNCED,
         COLUMN_FAILOVER
 };
+
+/* --- Logical slots that a failover or switchover has lost --- */
+
+/* This file in the data directory has one slot name on each line. On a replica, it lists the logical slots that
+ * the primary has or has lost. The primary removes the name of each slot that it has, so the remaining names
+ * are those of lost slots. */
+#define PG_EXPECTED_SLOTS_FILE "haven.expected-slots"
+#define NAMES_IN_FILE                                                                                        \
+        "select n from regexp_split_to_table(encode(pg_read_binary_file('" PG_EXPECTED_SLOTS_FILE            \
+        "', 0, 1000000, true), 'escape'), '[^a-z0-9_]+') n where n <> ''"
+#define VALID_SLOTS                                                                                          \
+        "select slot_name::text from pg_replication_slots where slot_type = 'logical' and not temporary "    \
+        "and wal_status <> 'lost' and slot_name !~ '^pg_[0-9]+_sync_'"
+#define AS_LINES(names) "select string_agg(n || chr(10), '' order by n) from (" names ") names"
+
+static void save_names(const struct data_context *d, const char *lines)
+{
+        char path[PG_PATH_SIZE];
+        int r;
+
+        pg_data_path(d, PG_EXPECTED_SLOTS_FILE, path);
+        if (lines[0] != '\0')
+                r = pg_conf_write_if_changed(path, lines);
+        else
+                r = unlink(path) == 0 ? directory_sync_parent(path) : errno == ENOENT ? 0 : -errno;
+        if (r < 0)
+                log_error("cannot update %s: %s", path, data_error_text(-r));
+}
+
+/* On a replica, records the slots that the server must have after a promotion. */
+static void record_expected_slots(struct data_context *d, PGconn *primary)
+{
+        auto_pqclear PGresult *names = pg_select(primary, AS_LINES(NAMES_IN_FILE " union " VALID_SLOTS));
+
+        if (names != NULL)
+                save_names(d, pg_get_string(names, 0, 0));
+}
+
+/* On the primary, updates the file and sets the warning. On a replica, clears the warning. */
+static void report_lost_slots(struct data_context *d)
+{
+        const struct pg_engine *pg = pg_get_engine(d);
+        struct pg_name_list names = {0};
+        char path[PG_PATH_SIZE], text[PG_WARNING_SIZE];
+
+        if (pg->state.in_recovery || pg_is_file_absent(pg_data_path(d, PG_EXPECTED_SLOTS_FILE, path))) {
+                pg_clear_warning(d, PG_WARN_SLOTS_LOST);
+                return;
+        }
+        auto_pqclear PGresult *lost = pg_select(pg->conn, AS_LINES(NAMES_IN_FILE " except " VALID_SLOTS));
+        if (lost == NULL)
+                return;
+        const char *lines = pg_get_string(lost, 0, 0);
+        save_names(d, lines);
+        for (size_t n; (n = strcspn(lines, "\n")) > 0; lines += n + (lines[n] != '\0')) {
+                text_format(text, sizeof(text), "%.*s", (int)n, lines);
+                pg_name_list_add(&names, text);
+        }
+        if (names.text[0] == '\0')
+                pg_clear_warning(d, PG_WARN_SLOTS_LOST);
+        else
+                pg_set_warning(d, PG_WARN_SLOTS_LOST,
+                               "these logical replication slots were lost when the primary changed: %s",
+                               pg_name_list_format(&names, text));
+}
+
+/* --- Copies of physical slots, and warnings --- */
 
 /* Lists the user's slots. Temporary slots, and those for the initial copy of a subscription's table, are
  * omitted because they end with their session. */
@@ -53,7 +122,7 @@ static PGresult *list_primary_slots(struct data_context *d)
         PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         PGresult *slots = list_slots(conn);
         if (slots != NULL)
-                pg_lost_slots_record_expected(d, conn);
+                record_expected_slots(d, conn);
         pg_set_interrupt_fd(-1);
         PQfinish(conn);
         return slots;
@@ -269,7 +338,7 @@ void pg_user_slots_maintain(struct data_context *d)
                  * copy. */
                 else if (pg_get_bool(here, i, COLUMN_ACTIVE))
                         set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), NULL);
-        pg_lost_slots_report(d);
+        report_lost_slots(d);
         if (!pg->state.streaming || !data_should_replicate_from_peer(d)) {
                 report_stale_slots(d, here, false);
                 pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
