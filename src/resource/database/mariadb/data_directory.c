@@ -157,7 +157,7 @@ bool maria_start_creation(struct data_context *d, const char *directory)
         const struct maria_engine *m = maria_get_engine(d);
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE], file[DATA_PATH_SIZE + 32],
                 data[DATA_PATH_SIZE + 64], user[64];
-        char *argv[] = {program, file, data, (char *)"--skip-test-db", user, (char *)"--force", NULL};
+        char *argv[] = {program, file, data, "--skip-test-db", user, "--force", NULL};
         char tmpdir[MARIA_TMPDIR_SIZE];
 
         if (!maria_find_program(&d->settings, names, program, why)) {
@@ -181,8 +181,8 @@ static enum data_step_result start_creation(struct data_context *d)
         int r = prepare_staging_directory(&d->settings, new);
 
         if (r != 0)
-                data_set_status(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
-        if (r != 0 || !maria_flavor.start_creation(d, new))
+                return data_fail_step(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
+        if (!maria_flavor.start_creation(d, new))
                 return DATA_STEP_FAILED;
         data_set_status(d, "creating an empty database");
         return DATA_STEP_PENDING;

@@ -166,7 +166,7 @@ static void ignore_other_entries(const struct data_context *d, struct argument_l
 static enum data_step_result start_verification(struct data_context *d)
 {
         static const char *const options[] = {"--quiet", "--exit-on-error", "--no-parse-wal"};
-        char *environment[] = {(char[]){"LC_ALL=C"}, NULL}; /* The output is parsed. */
+        char *environment[] = {"LC_ALL=C", NULL}; /* The output is parsed. */
         struct argument_list list = {0};
 
         link_mapped_tablespaces(d);
@@ -285,19 +285,16 @@ static enum data_step_result start_recovery(struct data_context *d)
         /* PostgreSQL requires a restore_command, even if all WAL is in pg_wal. */
         bool lacks_command = pg_read_startup_parameter(d, "restore_command", command, sizeof(command)) &&
                              command[0] == '\0';
-        char *argv[] = {program, (char[]){"--single"}, (char[]){"-D"}, d->settings.data, config,
-                        (char[]){"--recovery_target_action=promote"},
+        char *argv[] = {program, "--single", "-D", d->settings.data, config,
+                        "--recovery_target_action=promote",
                         /* With hot standby, max_connections would have to be as high as on the server that
                          * was backed up. */
-                        (char[]){"--hot_standby=off"}, (char[]){"--synchronous_standby_names="},
-                        (char[]){"--log_destination=stderr"}, (char[]){"--log_min_messages=log"},
-                        (char[]){"--lc_messages=C"}, (char[]){"template1"}, NULL, NULL};
+                        "--hot_standby=off", "--synchronous_standby_names=", "--log_destination=stderr",
+                        "--log_min_messages=log", "--lc_messages=C", "template1", NULL, NULL};
 
         if (lacks_command) {
-                static char option[] = "--restore_command=false";
-
                 argv[ARRAY_SIZE(argv) - 2] = argv[ARRAY_SIZE(argv) - 3];
-                argv[ARRAY_SIZE(argv) - 3] = option;
+                argv[ARRAY_SIZE(argv) - 3] = "--restore_command=false";
         }
         text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
         text_format(config, sizeof(config), "--config_file=%s", pg_get_engine(d)->install.config);

@@ -75,7 +75,7 @@ static bool parse_debian_data_path(const struct data_context *d, int *ret_versio
 static int query_program_version(const char *directory)
 {
         char path[DATA_PATH_SIZE + 16], message[256];
-        char *argv[] = {path, (char[]){"-V"}, NULL};
+        char *argv[] = {path, "-V", NULL};
         const char *number;
 
         text_format(path, sizeof(path), "%s/postgres", directory);

@@ -529,7 +529,6 @@ static const struct data_role_phases phases = {
         .follow = pg_follow,
 };
 
-extern const struct data_engine data_engine;
 const struct data_engine data_engine = {.name = "postgresql",
                                         .log_directory = "pg_wal",
                                         .init = engine_init,

@@ -211,14 +211,8 @@ static bool raise_wal_level(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE], output[256];
-        char *argv[] = {program,
-                        (char[]){"--single"},
-                        (char[]){"-D"},
-                        d->settings.data,
-                        config,
-                        (char[]){"--wal_level=replica"},
-                        (char[]){"template1"},
-                        NULL};
+        char *argv[] = {program,     "--single", "-D", d->settings.data, config, "--wal_level=replica",
+                        "template1", NULL};
         struct child_run run = {
                 .argv = argv, .limit = span_ms(STOP_TIMEOUT_MS), .output = output, .size = sizeof(output)};
 
@@ -256,7 +250,7 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
         struct pg_engine *pg = pg_get_engine(d);
         const struct pg_overrides *all = pg_overrides_compute(d, control);
         char program[PG_PATH_SIZE], config[PG_PATH_SIZE], set[] = "-c", keep[] = "wal_recycle=off";
-        char *argv[8 + 2 * PG_OVERRIDES_MAX] = {program, (char[]){"-D"}, d->settings.data, set, config};
+        char *argv[8 + 2 * PG_OVERRIDES_MAX] = {program, "-D", d->settings.data, set, config};
         size_t n = 5;
 
         text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);

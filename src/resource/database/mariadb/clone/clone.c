@@ -98,9 +98,9 @@ static enum data_step_result start_clone_receiver(struct data_context *d)
         const char *old_data_policy =
                 m->old_data_redundant || m->may_discard_old_data ? "may-remove" : "keep";
         char *argv[] = {
-                h.program,  (char *)"receive", (char *)data_node_address(&d->settings.node[d->settings.self]),
-                port,       d->settings.data,  (char *)old_data_policy,
-                h.mbstream, h.mariabackup,     NULL};
+                h.program,  "receive",        (char *)data_node_address(&d->settings.node[d->settings.self]),
+                port,       d->settings.data, (char *)old_data_policy,
+                h.mbstream, h.mariabackup,    NULL};
         char *environment[] = {h.secret, NULL};
 
         if (!find_transfer_tools(d, &h) || !maria_preserve_old_data(d))
@@ -361,18 +361,8 @@ void maria_serve_clone_requests(struct data_context *d)
         text_format(data, sizeof(data), "--datadir=%s", d->settings.data);
         text_format(socket, sizeof(socket), "--socket=%s", m->config.socket);
         text_format(user, sizeof(user), "--user=%s", d->settings.user);
-        char *argv[] = {h.program,
-                        (char *)"send",
-                        (char *)to->address,
-                        port,
-                        d->settings.data,
-                        h.mariabackup,
-                        file,
-                        (char *)"--backup",
-                        (char *)"--stream=mbstream",
-                        data,
-                        socket,
-                        user,
+        char *argv[] = {h.program, "send",     (char *)to->address, port, d->settings.data, h.mariabackup,
+                        file,      "--backup", "--stream=mbstream", data, socket,           user,
                         NULL};
         char *environment[] = {h.secret, NULL};
         data_job_start(d, "copy", argv, environment);

@@ -392,7 +392,7 @@ static unsigned read_backup_version(const char *directory, char release[static 3
 static unsigned query_program_version(char *program, char release[static 32])
 {
         /* Some releases print the version to stderr. */
-        char *ask[] = {(char *)"/bin/sh", (char *)"-c", (char *)"exec \"$0\" --version 2>&1", program, NULL};
+        char *ask[] = {"/bin/sh", "-c", "exec \"$0\" --version 2>&1", program, NULL};
         char text[512];
         pid_t pid;
         int from = spawn_with_pipe(ask, STDOUT_FILENO, &pid);
@@ -409,7 +409,7 @@ static unsigned query_program_version(char *program, char release[static 32])
 static void prepare_backup(const char *directory, char *program)
 {
         char target[PATH_BUFFER_SIZE + 32], theirs[32], ours[32];
-        char *argv[] = {program, (char *)"--prepare", target, NULL};
+        char *argv[] = {program, "--prepare", target, NULL};
         pid_t pid;
 
         text_format(target, sizeof(target), "--target-dir=%s", directory);
@@ -432,7 +432,7 @@ static void receive_copy(char **argument)
 {
         const char *secret = consume_secret_from_env();
         struct clone_paths p = {.data = argument[2]};
-        char *unpack[] = {argument[4], (char *)"-x", (char *)"-C", p.new_dir, NULL};
+        char *unpack[] = {argument[4], "-x", "-C", p.new_dir, NULL};
         struct maria_stream s;
         uint64_t size;
         pid_t pid;

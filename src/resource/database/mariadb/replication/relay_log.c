@@ -341,10 +341,9 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
         /* The SQL thread was restarted above even if it had failed, because some errors are temporary. Report
          * the error anyway. */
         if (failed)
-                data_set_status(d, "cannot apply the relay log: %s", slave->sql_error_text);
-        else
-                data_set_status(d, "applying the relay log");
-        return failed ? DATA_STEP_FAILED : DATA_STEP_PENDING;
+                return data_fail_step(d, "cannot apply the relay log: %s", slave->sql_error_text);
+        data_set_status(d, "applying the relay log");
+        return DATA_STEP_PENDING;
 }
 
 /* Returns true if the last received transactions prove that `history` has the whole relay log. A server that

@@ -164,7 +164,7 @@ static enum data_step_result update_sync_replica(struct data_context *d)
                         good = maria_enable_semisync(m);
         }
         if (good)
-                return DATA_STEP_DONE;
+                return DATA_STEP_NEXT;
         return data_fail_step(d, "cannot change the synchronous replica: %s", m->sql_error);
 }
 
@@ -241,8 +241,7 @@ enum data_step_result maria_update_sync_set(struct data_context *d)
                 return DATA_STEP_NEXT;
         if (maria_flavor.break_strict_deadlock != NULL && maria_flavor.break_strict_deadlock(d))
                 return DATA_STEP_PENDING;
-        enum data_step_result step = update_sync_replica(d);
-        return step == DATA_STEP_DONE ? DATA_STEP_NEXT : step;
+        return update_sync_replica(d);
 }
 
 enum data_step_result maria_serve(struct data_context *d)

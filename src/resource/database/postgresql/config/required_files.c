@@ -87,7 +87,7 @@ static const char *library_directory(const struct data_context *d)
 {
         static char asked[PG_PATH_SIZE], directory[DATA_PATH_SIZE];
         char program[PG_PATH_SIZE];
-        char *argv[] = {program, (char[]){"--pkglibdir"}, NULL};
+        char *argv[] = {program, "--pkglibdir", NULL};
 
         text_format(program, sizeof(program), "%s/pg_config", pg_get_engine(d)->install.bin_dir);
         if (strcmp(program, asked) == 0)

@@ -77,8 +77,7 @@ static void validate_config(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         struct pg_config_files *f = &pg->files;
         char program[PG_PATH_SIZE], config[PG_PATH_SIZE], output[4096];
-        char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"},
-                        config,  (char[]){"-C"}, (char[]){"port"}, NULL};
+        char *argv[] = {program, "-D", d->settings.data, "-c", config, "-C", "port", NULL};
         struct child_run run = {.argv = argv,
                                 .limit = PROGRAM_TIMEOUT,
                                 .errors = true,
@@ -118,8 +117,7 @@ bool pg_settings_read(struct data_context *d)
 bool pg_read_startup_parameter(struct data_context *d, const char *name, char *to, size_t size)
 {
         char program[PG_PATH_SIZE], config[PG_PATH_SIZE];
-        char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"},
-                        config,  (char[]){"-C"}, (char *)name,     NULL};
+        char *argv[] = {program, "-D", d->settings.data, "-c", config, "-C", (char *)name, NULL};
 
         text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
         text_format(config, sizeof(config), "config_file=%s", pg_get_engine(d)->install.config);

@@ -39,12 +39,6 @@ static const char *ssl_mode(const struct data_context *d)
                                                      : "";
 }
 
-static void format_standby_name(const struct data_context *d, char to[static DATA_NAME_SIZE + 16])
-{
-        text_format(to, DATA_NAME_SIZE + 16, "%s%s", PG_STANDBY_PREFIX,
-                    d->settings.node[d->settings.self].name);
-}
-
 /* The connection string names a password file instead of containing the password. That file is outside the
  * data directory, so that a copy of this node's data cannot connect as this node. */
 void pg_build_primary_conninfo(const struct data_context *d, char *to, size_t size)
@@ -54,7 +48,7 @@ void pg_build_primary_conninfo(const struct data_context *d, char *to, size_t si
 
         to[0] = '\0';
         text_format(port, sizeof(port), "%u", get_node_port(d, d->desired.owner));
-        format_standby_name(d, name);
+        text_format(name, sizeof(name), PG_STANDBY_PREFIX "%s", d->settings.node[d->settings.self].name);
         pg_conninfo_add(to, size, "host", owner->address);
         pg_conninfo_add(to, size, "port", port);
         pg_conninfo_add(to, size, "user", PG_REPLICATION_USER);
@@ -524,8 +518,9 @@ static bool has_timeline_diverged(struct data_context *d)
         if (!own->valid || own->timeline == 0)
                 return false;
         PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
-        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL),
-                 *history = NULL;
+        auto_pqclear PGresult *r =
+                pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
+        auto_pqclear PGresult *history = NULL;
         uint32_t timeline = r == NULL ? 0 : (uint32_t)pg_get_number(r, 0, 1);
 
         if (timeline > own->timeline && pg_get_number(r, 0, 0) == own->system_id) {
@@ -538,8 +533,6 @@ static bool has_timeline_diverged(struct data_context *d)
                          (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
                           !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));
 
-        PQclear(history);
-        PQclear(r);
         PQfinish(conn);
         return diverged;
 }

@@ -27,13 +27,13 @@ static enum data_step_result create_database(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         char program[DATA_PATH_SIZE + 32], owner[DATA_NAME_SIZE + 16], *last;
         char *argv[] = {program,
-                        (char[]){"-D"},
+                        "-D",
                         d->settings.data,
-                        (char[]){"-k"},
-                        (char[]){"--encoding=UTF8"},
-                        (char[]){"--locale=C.UTF-8"},
-                        (char[]){"--auth-local=peer"},
-                        (char[]){"--auth-host=scram-sha-256"},
+                        "-k",
+                        "--encoding=UTF8",
+                        "--locale=C.UTF-8",
+                        "--auth-local=peer",
+                        "--auth-host=scram-sha-256",
                         owner,
                         NULL};
 

@@ -105,8 +105,7 @@ static bool deletion_frees_enough_space(const struct data_context *d)
 
 static enum data_step_result start_deletion(struct data_context *d)
 {
-        char *const command[] = {(char[]){"/bin/rm"}, (char[]){"-rf"}, (char[]){"--one-file-system"},
-                                 (char[]){"--"}};
+        char *const command[] = {"/bin/rm", "-rf", "--one-file-system", "--"};
         glob_t paths;
 
         list_table_and_wal_files(d, &paths);

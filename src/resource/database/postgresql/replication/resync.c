@@ -55,8 +55,7 @@ static bool has_job_succeeded(const struct data_context *d)
 
 static enum data_step_result start_job(struct data_context *d, const char *name, char *const argv[])
 {
-        static char language[] = "LC_ALL=C"; /* The output is parsed, so it must be in English. */
-        char *environment[] = {language, NULL};
+        char *environment[] = {"LC_ALL=C", NULL}; /* The output is parsed, so it must be in English. */
         int r = data_job_start(d, name, argv, environment);
 
         if (r == 0 || r == -EBUSY)
@@ -69,8 +68,7 @@ static enum data_step_result start_job(struct data_context *d, const char *name,
 static enum data_step_result remove_leftover_directories(struct data_context *d, const char *job)
 {
         char paths[LEFTOVER_DIRECTORIES_MAX][PG_PATH_SIZE];
-        char *argv[LEFTOVER_DIRECTORIES_MAX + 5] = {(char[]){"/bin/rm"}, (char[]){"-rf"},
-                                                    (char[]){"--one-file-system"}, (char[]){"--"}};
+        char *argv[LEFTOVER_DIRECTORIES_MAX + 5] = {"/bin/rm", "-rf", "--one-file-system", "--"};
         size_t n = 0;
 
         if (!pg_is_file_absent(pg_resolve_data_path(d, DISCARDED_SUFFIX, paths[n])))
@@ -87,15 +85,9 @@ static enum data_step_result run_basebackup(struct data_context *d, struct pg_cl
                                             size_t count)
 {
         char program[PG_PATH_SIZE], from[2048], slot[DATA_NAME_SIZE + 16];
-        char *const fixed[] = {program,
-                               (char[]){"--dbname"},
-                               from,
-                               (char[]){"--wal-method=stream"},
-                               (char[]){"--checkpoint=fast"},
-                               (char[]){"--slot"},
-                               slot,
-                               (char[]){"--no-password"},
-                               (char[]){"--progress"}};
+        char *const fixed[] = {
+                program, "--dbname",      from,        "--wal-method=stream", "--checkpoint=fast", "--slot",
+                slot,    "--no-password", "--progress"};
         char **argv = calloc(ARRAY_SIZE(fixed) + count + 1, sizeof(*argv));
 
         if (argv == NULL)
@@ -344,13 +336,9 @@ static enum data_step_result start_rewind(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         char program[PG_PATH_SIZE], from[2048];
-        char *argv[] = {program,
-                        (char[]){"--target-pgdata"},
-                        d->settings.data,
-                        (char[]){"--source-server"},
-                        from,
-                        (char[]){"--no-ensure-shutdown"},
-                        NULL};
+        char *argv[] = {
+                program, "--target-pgdata", d->settings.data, "--source-server", from, "--no-ensure-shutdown",
+                NULL};
 
         text_format(program, sizeof(program), "%s/pg_rewind", pg->install.bin_dir);
         pg_build_primary_conninfo(d, from, sizeof(from));

@@ -18,6 +18,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
@@ -50,12 +51,6 @@ static bool is_relation_file(const char *name)
         return name[0] >= '0' && name[0] <= '9' && !is_init_fork(name);
 }
 
-static char *join_path(const char *directory, const char *name, char to[static PG_PATH_SIZE])
-{
-        text_format(to, PG_PATH_SIZE, "%s/%s", directory, name);
-        return to;
-}
-
 /* Returns the path of the init fork that belongs to a file such as 16384, 16384.1 or 16384_fsm. */
 static char *build_init_fork_path(const char *directory, const char *name, char to[static PG_PATH_SIZE])
 {
@@ -66,7 +61,6 @@ static char *build_init_fork_path(const char *directory, const char *name, char 
 static int for_each_subdirectory(const char *path, const char *prefix, int depth, pg_database_visitor *visit,
                                  void *user)
 {
-        char below[PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(path);
         int r = 0;
 
@@ -77,7 +71,7 @@ static int for_each_subdirectory(const char *path, const char *prefix, int depth
 
                 if (depth == 2 ? !text_starts_with(name, prefix) : name[strspn(name, "0123456789")] != '\0')
                         continue;
-                join_path(path, name, below);
+                const char *below = PATH_FORMAT("%s/%s", path, name);
                 r = depth == 1 ? visit(below, user)
                                : for_each_subdirectory(below, prefix, depth - 1, visit, user);
         }
@@ -126,7 +120,6 @@ int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t 
 static int link_relation_files_into_stash(const char *directory, const char *stash,
                                           const unsigned long *numbers, size_t count)
 {
-        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
@@ -137,8 +130,8 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
 
                 if (is_relation_file(entry->d_name) &&
                     bsearch(&number, numbers, count, sizeof(*numbers), compare_numbers) != NULL &&
-                    link(join_path(directory, entry->d_name, from), join_path(stash, entry->d_name, to)) ==
-                            -1 &&
+                    link(PATH_FORMAT("%s/%s", directory, entry->d_name),
+                         PATH_FORMAT("%s/%s", stash, entry->d_name)) == -1 &&
                     errno != EEXIST)
                         r = -errno;
         }
@@ -147,14 +140,14 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
 
 static int stash_database(const char *directory, void *any)
 {
-        char stash[PG_PATH_SIZE];
+        const char *stash = PATH_FORMAT("%s/" STASH_DIR, directory);
         unsigned long *numbers;
         size_t count;
         int r = pg_unlogged_list(directory, &numbers, &count);
 
         if (r == 0 && count > 0) {
                 *(bool *)any = true;
-                r = pg_make_directory(join_path(directory, STASH_DIR, stash));
+                r = pg_make_directory(stash);
                 if (r == 0)
                         r = link_relation_files_into_stash(directory, stash, numbers, count);
         }
@@ -177,8 +170,8 @@ typedef int stashed_file_fn(const char *directory, const char *stash, const char
 
 static int for_each_stashed_file(const char *directory, stashed_file_fn *action)
 {
-        char stash[PG_PATH_SIZE];
-        auto_closedir DIR *dir = opendir(join_path(directory, STASH_DIR, stash));
+        const char *stash = PATH_FORMAT("%s/" STASH_DIR, directory);
+        auto_closedir DIR *dir = opendir(stash);
         int r = 0;
 
         if (dir == NULL)
@@ -195,10 +188,11 @@ static int restore_file(const char *directory, const char *stash, const char *na
 
         if (!is_relation_file(name))
                 return 0;
-        if (link(join_path(stash, name, from), join_path(directory, name, to)) == -1 && errno != EEXIST)
+        if (link(PATH_FORMAT("%s/%s", stash, name), PATH_FORMAT("%s/%s", directory, name)) == -1 &&
+            errno != EEXIST)
                 return -errno;
         if (is_gist_index(build_init_fork_path(directory, name, from))) {
-                int r = pg_touch_file(join_path(directory, PG_REINDEX_FILE, to));
+                int r = pg_touch_file(PATH_FORMAT("%s/%s", directory, PG_REINDEX_FILE));
 
                 if (r != 0)
                         return r;
@@ -208,28 +202,23 @@ static int restore_file(const char *directory, const char *stash, const char *na
 
 static int unstash_init_fork(const char *directory, const char *stash, const char *name)
 {
-        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
-
-        return is_init_fork(name) &&
-                               rename(join_path(stash, name, from), join_path(directory, name, to)) == -1
+        return is_init_fork(name) && rename(PATH_FORMAT("%s/%s", stash, name),
+                                            PATH_FORMAT("%s/%s", directory, name)) == -1
                        ? -errno
                        : 0;
 }
 
 static int remove_stashed_file(const char *directory, const char *stash, const char *name)
 {
-        char path[PG_PATH_SIZE];
-
-        return unlink(join_path(stash, name, path)) == -1 ? -errno : 0;
+        return unlink(PATH_FORMAT("%s/%s", stash, name)) == -1 ? -errno : 0;
 }
 
 /* Removes a file that was restored for a promotion that did not happen. The next promotion would fail if a
  * relation's file already existed. */
 static int undo_restore_file(const char *directory, const char *stash, const char *name)
 {
-        char path[PG_PATH_SIZE];
-
-        return is_relation_file(name) && unlink(join_path(directory, name, path)) == -1 && errno != ENOENT
+        return is_relation_file(name) && unlink(PATH_FORMAT("%s/%s", directory, name)) == -1 &&
+                               errno != ENOENT
                        ? -errno
                        : 0;
 }
@@ -251,12 +240,11 @@ static int unstash_init_forks(const char *directory, void *user)
 
 static int remove_stash(const char *directory, void *user)
 {
-        char stash[PG_PATH_SIZE];
         int r = unstash_init_forks(directory, NULL);
 
         if (r == 0)
                 r = for_each_stashed_file(directory, remove_stashed_file);
-        (void)rmdir(join_path(directory, STASH_DIR, stash));
+        (void)rmdir(PATH_FORMAT("%s/%s", directory, STASH_DIR));
         return r;
 }
 

@@ -348,8 +348,8 @@ static void start_archive_command(struct data_context *d)
                 pg_get_engine(d)->conn,
                 "select current_setting('archive_command'), current_setting('archive_mode') = 'off' or "
                 "coalesce(current_setting('archive_library', true), '') <> ''");
-        char *argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char[]){"cd \"$0\" && exec /bin/sh -c \"$1\""},
-                        d->settings.data,    command,        NULL};
+        char *argv[] = {"/bin/sh",        "-c",    "cd \"$0\" && exec /bin/sh -c \"$1\"",
+                        d->settings.data, command, NULL};
         int error = 0;
 
         pg_archive_expand_command(pg_get_string(r, 0, 0), a->name, command, sizeof(command));
