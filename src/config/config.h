@@ -402,6 +402,8 @@ char *config_reparsable_text(const struct config *c);
 
 /* Prints "FILE:LINE: TEXT" and a newline. Line 0 refers to the whole file and is omitted. */
 void config_print_error(FILE *to, const char *file, int line, const char *text);
+/* A config_error_fn that prints the error in that form on standard error. */
+void config_error_to_stderr(void *user, const char *file, int line, const char *text);
 
 /* Renumbers the nodes to match a running cluster, in which ids[i] is the text_hash() of the name of node i. A
  * node that was removed from the file keeps its index, but has no name or links. New nodes are appended.

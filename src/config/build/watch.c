@@ -4,6 +4,7 @@
 #include "config/build/build_internal.h"
 
 #include "base/cleanup.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 
@@ -16,12 +17,12 @@
 
 static char *expand_port_placeholder(char *text, const char *port)
 {
-        char *result = NULL, *at = port ? strstr(text, PORT_PLACEHOLDER) : NULL;
+        const char *at = port ? strstr(text, PORT_PLACEHOLDER) : NULL;
 
         if (!at)
                 return text;
-        if (asprintf(&result, "%.*s%s%s", (int)(at - text), text, port, at + strlen(PORT_PLACEHOLDER)) == -1)
-                abort();
+        char *result =
+                config_xasprintf("%.*s%s%s", (int)(at - text), text, port, at + strlen(PORT_PLACEHOLDER));
         free(text);
         return expand_port_placeholder(result, port);
 }
@@ -35,7 +36,7 @@ static char *expand_placeholders(const char *text, const char *host, const char 
 
         if (!at)
                 return expand_port_placeholder(config_xstrdup(text), port);
-        FILE *to = config_xopen_memstream(&result, &size);
+        FILE *to = memory_stream_open(&result, &size);
         for (; (at = strstr(text, HOST_PLACEHOLDER)); text = at + strlen(HOST_PLACEHOLDER)) {
                 bool brackets = url && strchr(host, ':') && (at == text || at[-1] != '[');
                 fprintf(to, "%.*s%s%s%s", (int)(at - text), text, brackets ? "[" : "", host,
@@ -118,7 +119,7 @@ char *config_format_check_template(const struct config_entry *check, const struc
         struct setting_target from = {.object = (void *)built, .config = c};
         char *result = NULL;
         size_t size;
-        FILE *to = config_xopen_memstream(&result, &size);
+        FILE *to = memory_stream_open(&result, &size);
         const struct config_setting *row;
 
         for (size_t i = 0; (row = schema_next_setting("check", check->title, &i));) {

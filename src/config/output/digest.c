@@ -2,6 +2,7 @@
  * virtual service. */
 #include "config/output/digest.h"
 
+#include "base/system/memory_file.h"
 #include "config/output/print_internal.h"
 #include "config/parser/syntax_tree.h"
 
@@ -69,7 +70,7 @@ static void digest_director(const struct config *c, struct config_director *d)
 {
         char *text = NULL;
         size_t size = 0;
-        FILE *to = config_xopen_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
         for (size_t i = 0; i < d->pool_count + d->virtual_count; i++) {
                 bool is_pool = i < d->pool_count;
@@ -119,7 +120,7 @@ static void digest_groups(struct config *c)
 void config_compute_digests(struct config *c)
 {
         size_t size = 0;
-        FILE *to = config_xopen_memstream(&c->text, &size);
+        FILE *to = memory_stream_open(&c->text, &size);
 
         config_print(c, to);
         fclose(to);

@@ -2,6 +2,8 @@
 #include "config/output/secret.h"
 
 #include "base/cleanup.h"
+#include "base/parse.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/output/print_internal.h"
 #include "config/parser/syntax_tree.h"
@@ -90,18 +92,21 @@ static void mask_options(const char *text, FILE *to)
         }
 }
 
-char *secret_mask_parameter(const char *name, const char *value)
+static char *masked_copy(mask_fn *hide, const char *text)
 {
         char *result = NULL;
         size_t size;
-        FILE *to = config_xopen_memstream(&result, &size);
+        FILE *to = memory_stream_open(&result, &size);
 
-        if (secret_is_sensitive_name(name))
-                fputs(REDACT_PLACEHOLDER, to);
-        else
-                mask_options(value, to);
+        hide(text, to);
         fclose(to);
         return result;
+}
+
+char *secret_mask_parameter(const char *name, const char *value)
+{
+        return secret_is_sensitive_name(name) ? config_xstrdup(REDACT_PLACEHOLDER)
+                                              : masked_copy(mask_options, value);
 }
 
 /* Returns true if the command-line option at `option` (`n` bytes long) probably takes a secret as its
@@ -195,17 +200,6 @@ static void mask_arguments(const char *text, FILE *to)
         }
 }
 
-static char *masked_copy(mask_fn *hide, const char *text)
-{
-        char *result = NULL;
-        size_t size;
-        FILE *to = config_xopen_memstream(&result, &size);
-
-        hide(text, to);
-        fclose(to);
-        return result;
-}
-
 char *secret_mask_stray_token(const char *setting, const char *word)
 {
         return masked_copy(secret_is_sensitive_name(setting) ? mask_whole_text : mask_arguments, word);
@@ -213,11 +207,8 @@ char *secret_mask_stray_token(const char *setting, const char *word)
 
 static mask_fn *select_mask_function(const struct config_setting *setting)
 {
-        static const char *const secrets[] = {"password", "secret", "send", "body"};
-
-        for (size_t i = 0; i < ARRAY_SIZE(secrets); i++)
-                if (strcmp(setting->name, secrets[i]) == 0)
-                        return mask_whole_text;
+        if (TEXT_IS_ONE_OF(setting->name, "password", "secret", "send", "body"))
+                return mask_whole_text;
         if (strcmp(setting->name, "header") == 0 || setting->type == &value_type_environment)
                 return mask_pair_value;
         if (strcmp(setting->name, "options") == 0)
@@ -267,7 +258,7 @@ char *secret_mask_setting(const struct config_setting *setting, const char *text
 
         if (!hide)
                 return config_xstrdup(text);
-        FILE *to = config_xopen_memstream(&result, &size);
+        FILE *to = memory_stream_open(&result, &size);
         raw = config_xcalloc(strlen(text) + 1, 1);
         while (*text) {
                 if (setting->is_list && strchr("{}, ", *text)) {
@@ -290,23 +281,23 @@ char *secret_mask_setting(const struct config_setting *setting, const char *text
 
 /* Masking a whole configuration. */
 
+static char *copy_value(const struct config_line *line)
+{
+        return config_xasprintf("%.*s", (int)(line->text + line->length - line->value), line->value);
+}
+
 /* Prints a parameter of an OCF agent with its secret masked. Returns false, and prints nothing, if the
  * parameter has no secret. */
 static bool print_masked_ocf_parameter(const struct config_line *line, FILE *to)
 {
-        size_t head = (size_t)(line->value - line->text);
-        char *name = strndup(line->text, head), *value = strndup(line->value, line->length - head);
-
-        if (!name || !value)
-                abort();
+        auto_free char *name = config_xasprintf("%.*s", (int)(line->value - line->text), line->text);
+        auto_free char *value = copy_value(line);
         auto_free char *shown = secret_mask_parameter(name, value + (value[0] == '"'));
         bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_sensitive_name(name);
         if (secret)
                 /* Print without quotes, so that the parser rejects the masked value if this output is
                  * loaded. */
                 fprintf(to, "%s%s\n", name, shown);
-        free(name);
-        free(value);
         return secret;
 }
 
@@ -320,12 +311,8 @@ static void print_masked_line(void *user, const struct config_line *line)
                 fprintf(to, "%.*s\n", (int)line->length, line->text);
                 return;
         }
-        char *value = strndup(line->value, line->length - (size_t)(line->value - line->text));
-        auto_free char *hidden = value ? secret_mask_setting(line->setting, value) : NULL;
-        if (!hidden)
-                abort();
+        auto_free char *value = copy_value(line), *hidden = secret_mask_setting(line->setting, value);
         fprintf(to, "%.*s%s\n", (int)(line->value - line->text), line->text, hidden);
-        free(value);
 }
 
 void config_print_masked(const struct config *c, FILE *to)
@@ -414,9 +401,7 @@ static void register_line_secrets(void *user, const struct config_line *line)
         if (!line->value || (line->setting && !hide))
                 return;
         size_t head = (size_t)(line->value - line->text);
-        char *value = strndup(line->value, line->length - head), *raw = config_xcalloc(line->length + 1, 1);
-        if (!value)
-                abort();
+        auto_free char *value = copy_value(line), *raw = config_xcalloc(line->length + 1, 1);
         for (const char *at = value; *(at += strspn(at, "{}, "));) {
                 at = unquote_value(at, raw);
                 size_t name = strcspn(raw, "=:");
@@ -427,8 +412,6 @@ static void register_line_secrets(void *user, const struct config_line *line)
                 else
                         register_secrets_found_by_mask(hide, raw);
         }
-        free(raw);
-        free(value);
 }
 
 void secret_register_for_redaction(const struct config *c)

@@ -2,6 +2,7 @@
 #include "config/parser/argv.h"
 
 #include "base/parse.h"
+#include "base/system/memory_file.h"
 #include "config/parser/syntax_tree.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
@@ -157,7 +158,7 @@ char *argv_join(char *const *argv)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = config_xopen_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
         for (size_t i = 0; argv[i]; i++) {
                 bool plain = argv[i][0] != '\0';

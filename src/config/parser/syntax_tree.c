@@ -32,12 +32,17 @@ char *config_xstrdup(const char *text)
         return p;
 }
 
-FILE *config_xopen_memstream(char **text, size_t *size)
+char *config_xasprintf(const char *format, ...)
 {
-        FILE *stream = open_memstream(text, size);
+        va_list args;
+        char *text;
 
-        assert(stream);
-        return stream;
+        va_start(args, format);
+        int n = vasprintf(&text, format, args);
+        va_end(args);
+        if (n == -1)
+                abort();
+        return text;
 }
 
 /* Makes space for one more element. The capacity doubles whenever `count` is a power of two, to avoid copying
@@ -113,6 +118,11 @@ void config_print_error(FILE *to, const char *file, int line, const char *text)
                 fprintf(to, "%s:%d: %s\n", file, line, text);
         else
                 fprintf(to, "%s: %s\n", file, text);
+}
+
+void config_error_to_stderr(void *user, const char *file, int line, const char *text)
+{
+        config_print_error(stderr, file, line, text);
 }
 
 void config_warning(struct config_tree *t, struct config_location where, const char *format, ...)

@@ -81,8 +81,8 @@ const struct config_entry *config_entry_find(const struct config_entry *e, const
 /* Returns the number of children with this keyword. */
 size_t config_entry_count(const struct config_entry *e, const char *word);
 
-/* Variants of calloc(), reallocarray(), strdup() and open_memstream() that abort instead of failing. */
+/* Variants of calloc(), reallocarray(), strdup() and asprintf() that abort instead of failing. */
 void *config_xcalloc(size_t count, size_t size);
 void *config_xreallocarray(void *array, size_t count, size_t size);
 char *config_xstrdup(const char *text);
-FILE *config_xopen_memstream(char **text, size_t *size);
+char *config_xasprintf(const char *format, ...) __attribute__((format(printf, 1, 2)));

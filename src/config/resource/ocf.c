@@ -97,9 +97,7 @@ void config_ocf_add_parameter(struct config_tree *t, const struct config_entry *
         r->ocf.parameter_place =
                 config_xreallocarray(r->ocf.parameter_place, n + 1, sizeof(*r->ocf.parameter_place));
         r->ocf.parameters[n + 1] = NULL;
-        char *text = NULL;
-        if (asprintf(&text, "%s=%s", e->keyword, e->value[0].text) == -1)
-                abort();
+        char *text = config_xasprintf("%s=%s", e->keyword, e->value[0].text);
         /* Keep the parameters sorted by name. Their order in the file has no meaning, so it must not affect
          * the comparison of two files. */
         for (; n > 0 && strcmp(r->ocf.parameters[n - 1], text) > 0; n--) {
@@ -134,11 +132,7 @@ static const char *find_parameter(const struct config_resource *r, const char *l
 static void print_parameter_change(const char *text, const char *old, const char *fresh, const char *who,
                                    FILE *to)
 {
-        int n = (int)strcspn(text, "=");
-        char *name = strndup(text, (size_t)n);
-
-        if (!name)
-                abort();
+        auto_free char *name = config_xasprintf("%.*s", (int)strcspn(text, "="), text);
         auto_free char *before = secret_mask_parameter(name, old ? old : ""),
                        *after = secret_mask_parameter(name, fresh ? fresh : "");
         if (strcmp(before, after) == 0) {
@@ -150,7 +144,6 @@ static void print_parameter_change(const char *text, const char *old, const char
                 config_print_quoted(after, to);
                 fputc('\n', to);
         }
-        free(name);
 }
 
 int config_ocf_diff_parameters(const struct config_resource *a, const struct config_resource *b,

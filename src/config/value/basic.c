@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/parser/argv.h"
 #include "config/parser/syntax_tree.h"
@@ -159,7 +160,7 @@ char *config_format_setting(const struct config_setting *setting, const struct s
                 value_strings_free(&texts);
                 return result;
         }
-        FILE *to = config_xopen_memstream(&result, &size);
+        FILE *to = memory_stream_open(&result, &size);
         if (setting->is_list)
                 fputc('{', to);
         for (size_t i = 0; i < texts.count; i++) {

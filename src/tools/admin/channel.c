@@ -4,8 +4,8 @@
 
 #include "base/cleanup.h"
 #include "base/net/vrf.h"
+#include "base/system/memory_file.h"
 #include "config/node_overrides.h"
-#include "config/parser/syntax_tree.h"
 #include "net/heartbeat/key.h"
 
 #include <errno.h>
@@ -122,7 +122,7 @@ json_t *admin_channel_receive(struct channel *channel)
 {
         char *text = NULL;
         size_t size = 0, total = 0;
-        FILE *to = config_xopen_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
         uint8_t tag = TAG_FRAGMENT;
         struct reader part;
 

@@ -3,6 +3,7 @@
 #include "tools/admin/mask_secrets.h"
 
 #include "base/json.h"
+#include "base/system/memory_file.h"
 #include "config/output/secret.h"
 #include "config/parser/syntax_tree.h"
 
@@ -45,7 +46,7 @@ json_t *mask_collect_secret_words(const struct config *c)
         const char *word;
         size_t size;
         void *next;
-        FILE *to = config_xopen_memstream(&public, &size);
+        FILE *to = memory_stream_open(&public, &size);
 
         config_print_masked(c, to);
         fclose(to);

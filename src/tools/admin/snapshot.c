@@ -16,11 +16,6 @@
 /* maximum total size of a configuration file and its included files, in bytes */
 #define CONFIG_FILES_TOTAL_SIZE_MAX (16 << 20)
 
-static void print_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 static int directory_prefix_length(const char *path)
 {
         const char *slash = strrchr(path, '/');
@@ -64,14 +59,10 @@ static json_t *build_snapshot(const struct config *c, json_t *files)
 {
         if (!c)
                 return json_pack("{s:s, s:s, s:o}", "digest", "", "flat", "", "files", files);
-        char *text = config_reparsable_text(c), *flat;
-        if (asprintf(&flat, SNAPSHOT_FLATTENED_CONFIG_HEADER "%s", text) < 0)
-                abort();
-        json_t *snapshot = json_pack("{s:o, s:o, s:o}", "digest", snapshot_digest(c), "flat",
-                                     admin_encode_base64(flat), "files", files);
-        free(flat);
-        free(text);
-        return snapshot;
+        auto_free char *text = config_reparsable_text(c);
+        auto_free char *flat = config_xasprintf(SNAPSHOT_FLATTENED_CONFIG_HEADER "%s", text);
+        return json_pack("{s:o, s:o, s:o}", "digest", snapshot_digest(c), "flat", admin_encode_base64(flat),
+                         "files", files);
 }
 
 static void add_warnings(struct config *c, json_t *notes)
@@ -85,7 +76,8 @@ json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[
 {
         json_t *files = json_array(), *again = json_array(), *snapshot = NULL;
         ssize_t total = read_config_files(path, files);
-        struct config *c = total > CONFIG_FILES_TOTAL_SIZE_MAX ? NULL : config_load(path, print_error, NULL);
+        struct config *c =
+                total > CONFIG_FILES_TOTAL_SIZE_MAX ? NULL : config_load(path, config_error_to_stderr, NULL);
 
         if (total > CONFIG_FILES_TOTAL_SIZE_MAX)
                 admin_fail(why, "%s and its included files are larger than %d MiB", path,
@@ -122,7 +114,7 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
                 /* The removal has failed. Repeat it without deleting emptied lines, so that the printed
                  * errors have the line numbers of the original file. */
                 auto_free char *numbered = remove_node_from_text(old, node, true);
-                config_free(config_parse(numbered, path, print_error, NULL));
+                config_free(config_parse(numbered, path, config_error_to_stderr, NULL));
                 admin_fail(
                         why,
                         "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",

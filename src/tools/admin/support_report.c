@@ -3,9 +3,9 @@
 
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/output/secret.h"
-#include "config/parser/syntax_tree.h"
 #include "tools/admin/mask_secrets.h"
 #include "tools/admin/session.h"
 
@@ -56,7 +56,7 @@ json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ER
                 return NULL;
         secret_register_for_redaction(c);
         json_t *files = json_object(), *words = mask_collect_secret_words(c);
-        FILE *to = config_xopen_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
         config_print_masked(c, to);
         fclose(to);
         add_masked_file(files, "haven.conf", words, text);

@@ -17,6 +17,8 @@ const char *cli_default_config_path(void);
 struct config *cli_load_config(const struct arguments *a);
 /* Like cli_load_config(), but loads `path`. NULL selects the default file, and "-" selects standard input. */
 struct config *cli_load_config_file(const char *path);
+/* Parses the section of --try in a minimal configuration, whose only group has `prefix` and `section`. */
+struct config *cli_parse_trial_group(const char *prefix, const char *section);
 
 /* Returns a phrase for the operator that says what happens to a group with `exclusive = data` when its node
  * becomes unreachable, for example that it fails over after fencing. Sets *ret_by_hand if the failover

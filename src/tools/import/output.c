@@ -2,6 +2,7 @@
  * file, and prints the report. See import.h. */
 #include "tools/import/import.h"
 
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "config/parser/syntax_tree.h"
@@ -118,7 +119,7 @@ static bool print_one_line_section(const struct import_item *i, FILE *to, int de
         for (const struct import_item *c = i->first; c; c = c->next)
                 if (c->is_section || c->comment || c->inline_comment || !c->keyword)
                         return false;
-        FILE *line = config_xopen_memstream(&text, &size);
+        FILE *line = memory_stream_open(&text, &size);
         print_section_header(i, line);
         for (const struct import_item *c = i->first; c && ftell(line) <= LINE_WIDTH; c = c->next) {
                 fputs(c == i->first ? " " : "  ", line);
@@ -272,7 +273,7 @@ enum import_result import_finish(struct import *im, const char *name, FILE *to, 
                 print_rejected_inputs(im, report);
                 return IMPORT_FAILED;
         }
-        FILE *memory = config_xopen_memstream(&text, &size);
+        FILE *memory = memory_stream_open(&text, &size);
         print_items(&(struct config_printer){memory, 1}, &im->root, 0);
         fclose(memory);
         config_free(config_parse(text, name, on_config_error, &validation));

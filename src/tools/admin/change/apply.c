@@ -7,8 +7,8 @@
 #include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/system/memory_file.h"
 #include "config/output/diff.h"
-#include "config/parser/syntax_tree.h"
 #include "tools/admin/admin.h"
 #include "tools/admin/change/named_files.h"
 #include "tools/admin/change/prediction.h"
@@ -34,7 +34,7 @@ static json_t *list_differences(const json_t *from, const json_t *to)
         json_t *set = json_object();
         char *text = NULL;
         size_t size;
-        FILE *stream = config_xopen_memstream(&text, &size);
+        FILE *stream = memory_stream_open(&text, &size);
 
         if (a && b)
                 config_diff(a, b, stream);

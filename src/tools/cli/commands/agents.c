@@ -185,25 +185,6 @@ static enum cli_status test_resource(const struct arguments *a, const struct con
         return status;
 }
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        fprintf(stderr, "haven: %s\n", text);
-}
-
-/* Parses a single section by wrapping it in a minimal configuration. */
-static struct config *parse_ocf_section(const char *text)
-{
-        char *whole = NULL;
-
-        if (asprintf(&whole,
-                     "cluster try { } node here { address = 192.0.2.1 } group try { nodes = here %s }",
-                     text) == -1)
-                abort();
-        struct config *c = config_parse(whole, "--try", on_config_error, NULL);
-        free(whole);
-        return c;
-}
-
 /* Starts and stops a resource on this machine, to test whether its agent follows the OCF rules. `what` is
  * either a whole section, "ocf NAME { ... }", or the NAME of a section in the configuration file `path`. A
  * NULL `path` selects the machine's own configuration. */
@@ -214,7 +195,7 @@ static enum cli_status agents_test_resource(const struct arguments *a, const cha
         if (is_section && !text_starts_with(what + strspn(what, " \t\r\n"), "ocf"))
                 return cli_fail("'%s' is not an ocf section; write 'ocf NAME { agent = PROVIDER:TYPE }'",
                                 what);
-        struct config *c = is_section ? parse_ocf_section(what) : cli_load_config_file(path);
+        struct config *c = is_section ? cli_parse_trial_group("", what) : cli_load_config_file(path);
         enum cli_status status = CLI_FAILED;
         const struct config_resource *found = NULL;
 

@@ -10,6 +10,7 @@
 #include "cluster/timing/delay_stats.h"
 #include "cluster/timing/restart_cost.h"
 #include "config/parser/source_file.h"
+#include "config/parser/syntax_tree.h"
 #include "config/resource/freeze.h"
 #include "config/resource/replicas.h"
 #include "state/paths.h"
@@ -78,11 +79,6 @@ static void cli_describe_filesystems(const struct config_group *g)
 
 /* --- The command --- */
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 const char *cli_default_config_path(void)
 {
         const char *path = getenv("HAVEN_CONFIG");
@@ -94,10 +90,10 @@ static struct config *read_config_from_stdin(void)
 {
         char why[SOURCE_REASON_SIZE];
         auto_free char *text = config_source_read_fd(STDIN_FILENO, why);
-        struct config *c = text ? config_parse(text, "standard input", on_config_error, NULL) : NULL;
+        struct config *c = text ? config_parse(text, "standard input", config_error_to_stderr, NULL) : NULL;
 
         if (!text)
-                on_config_error(NULL, "standard input", 0, why);
+                config_error_to_stderr(NULL, "standard input", 0, why);
         return c;
 }
 
@@ -105,7 +101,7 @@ struct config *cli_load_config_file(const char *path)
 {
         if (path && strcmp(path, "-") == 0)
                 return read_config_from_stdin();
-        return config_load(path ? path : cli_default_config_path(), on_config_error, NULL);
+        return config_load(path ? path : cli_default_config_path(), config_error_to_stderr, NULL);
 }
 
 void cli_cleanup_config(struct config **c)
@@ -116,6 +112,20 @@ void cli_cleanup_config(struct config **c)
 struct config *cli_load_config(const struct arguments *a)
 {
         return cli_load_config_file(a->count ? a->positional[0] : NULL);
+}
+
+static void on_trial_error(void *user, const char *file, int line, const char *text)
+{
+        fprintf(stderr, "haven: %s\n", text);
+}
+
+struct config *cli_parse_trial_group(const char *prefix, const char *section)
+{
+        auto_free char *text = config_xasprintf(
+                "cluster try { } node here { address = 192.0.2.1 } group try { nodes = here %s%s }", prefix,
+                section);
+
+        return config_parse(text, "--try", on_trial_error, NULL);
 }
 
 static void print_text_and_duration(const char *before, span s)

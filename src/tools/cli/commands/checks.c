@@ -24,27 +24,6 @@
 /* `haven checks --try`: runs one health check in a real haven-checker process, and prints the result. Does
  * not require a running havend. */
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        fprintf(stderr, "haven: %s\n", text);
-}
-
-/* Parses a single check by wrapping it in a minimal configuration. */
-static struct config *parse_check_section(const char *text)
-{
-        char *whole = NULL;
-        struct config *c;
-
-        if (asprintf(&whole,
-                     "cluster try { } node here { address = 192.0.2.1 } group try { nodes = here "
-                     "process try { command = /bin/true } check %s }",
-                     text) == -1)
-                abort();
-        c = config_parse(whole, "--try", on_config_error, NULL);
-        free(whole);
-        return c;
-}
-
 static const char *probe_result_text(enum probe_status finding)
 {
         switch (finding) {
@@ -86,7 +65,8 @@ static void print_probe_report(const struct config_check *check, const struct ch
 /* Runs a health check once. `check` is its configuration section, written as KIND { ... }. */
 static enum cli_status command_try_check(const char *text, bool as_json)
 {
-        auto_config struct config *c = parse_check_section(text);
+        auto_config struct config *c =
+                cli_parse_trial_group("process try { command = /bin/true } check ", text);
         struct checker_packet report = {0};
 
         if (!c)

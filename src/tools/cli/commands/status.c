@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/revision.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "tools/cli/json_result.h"
@@ -161,7 +162,7 @@ static void print_nagios_output(const struct view *v)
 {
         char *text = NULL;
         size_t size;
-        FILE *to = config_xopen_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
 
         view_print_health(v, instant_wall_clock_us(), false, to);
         fclose(to);

@@ -7,7 +7,7 @@
 
 #include "api/view_json.h"
 #include "api/view_text.h"
-#include "config/parser/syntax_tree.h"
+#include "base/system/memory_file.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -93,7 +93,7 @@ static void redraw_screen(const struct watch_session *w, const char *note)
         ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
         if (size.ws_row == 0)
                 size.ws_row = 24; /* A serial console does not report its size. */
-        FILE *to = config_xopen_memstream(&text, &n);
+        FILE *to = memory_stream_open(&text, &n);
         if (w->has_status)
                 view_print_status(w->current, cli_use_color(), to);
         if (w->has_status && lvs_has_directors(w->lvs)) {
@@ -104,7 +104,7 @@ static void redraw_screen(const struct watch_session *w, const char *note)
 
         localtime_r(&wall, &tm);
         strftime(clock, sizeof(clock), "%H:%M:%S", &tm);
-        FILE *out = config_xopen_memstream(&frame, &frame_size);
+        FILE *out = memory_stream_open(&frame, &frame_size);
         fprintf(out, "\033[H%s  %s\033[K\n\033[K\n", clock, note);
         int row = 2;
         for (const char *line = text; *line && row < size.ws_row - 1; row++) {
@@ -139,7 +139,7 @@ static void print_changes(struct watch_session *w)
         char *text = NULL;
         size_t n = 0;
 
-        FILE *to = config_xopen_memstream(&text, &n);
+        FILE *to = memory_stream_open(&text, &n);
         view_print_changes(w->previous, w->current, to);
         fclose(to);
         print_timestamped_lines(text);
@@ -173,7 +173,7 @@ static void handle_lvs_response(struct watch_session *w, json_t *lvs)
         size_t n = 0;
 
         if (!w->full_screen) {
-                FILE *to = config_xopen_memstream(&text, &n);
+                FILE *to = memory_stream_open(&text, &n);
                 lvs_print_changes(w->lvs, lvs, to);
                 fclose(to);
                 print_timestamped_lines(text);

@@ -2,6 +2,7 @@
  * tree to find the insertion points. */
 #include "tools/cli/join/config_edit.h"
 
+#include "base/system/memory_file.h"
 #include "config/parser/parser.h"
 #include "config/parser/syntax_tree.h"
 
@@ -130,7 +131,7 @@ char *join_add_node_to_config(const struct config *c, const char *text, const ch
         char *what = NULL;
         struct config_tree t;
         size_t size;
-        FILE *to = config_xopen_memstream(&what, &size);
+        FILE *to = memory_stream_open(&what, &size);
 
         fprintf(to, "node %s { address = {", node);
         for (size_t i = 0; i < count; i++)

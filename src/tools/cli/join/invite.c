@@ -55,11 +55,6 @@ struct invitation {
 /* Decides which server `haven invite` allows to join the cluster. That server is either a node that is
  * already configured, or a new node that is added to the configuration. */
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 static bool node_addresses_match(const struct config_node *n, char *const *address, int count)
 {
         struct ip ip;
@@ -92,7 +87,7 @@ static bool add_node_to_config(struct invitation *invite, const char *name, char
                 return false;
         }
         invite->text = join_add_node_to_config(invite->config, invite->old_text, name, address, count);
-        struct config *with = config_parse(invite->text, invite->path, on_config_error, NULL);
+        struct config *with = config_parse(invite->text, invite->path, config_error_to_stderr, NULL);
         if (!with) {
                 cli_fail(
                         "adding node %s would cause the errors above; nothing was changed; correct those errors and repeat the command",

@@ -55,13 +55,6 @@ void join_print_next_steps(bool init)
                systemd ? "systemctl enable --now havend" : "havend");
 }
 
-/* --- The command --- */
-
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 /* --- arguments --- */
 
 /* Parses the address that the user typed, and builds the message "HOST ADDRESS PORT" for haven-join. Returns
@@ -162,7 +155,7 @@ static bool install_config_files(struct install_context *install)
                 if (!install_bundle_file(install, path, f, 0400 | (f->mode & 0644)))
                         return false;
         }
-        install->config = config_load(first, on_config_error, NULL);
+        install->config = config_load(first, config_error_to_stderr, NULL);
         if (!install->config)
                 return set_install_error(
                         install,

@@ -2,6 +2,7 @@
 #include "tools/import/keepalived/keepalived_internal.h"
 
 #include "base/parse.h"
+#include "base/system/memory_file.h"
 #include "config/parser/syntax_tree.h"
 
 #include <ctype.h>
@@ -86,7 +87,7 @@ static char *expand_parameters(struct ka_parser *parser, char *line, struct inpu
 
         if (!strchr(line, '$') || !parser->parameters.count)
                 return line;
-        FILE *to = config_xopen_memstream(&text, &size);
+        FILE *to = memory_stream_open(&text, &size);
         write_expanded_text(parser, line, 0, to);
         fclose(to);
         if (parser->expanded >= EXPANDED_SIZE_MAX)
