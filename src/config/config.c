@@ -253,6 +253,16 @@ int config_find_watch_target(const struct config *c, const char *text, int *ret_
         return service[n] && *ret_host < 0 ? -EINVAL : 0;
 }
 
+const char *config_pair_value(char *const *entries, const char *name)
+{
+        size_t n = strlen(name);
+
+        for (; entries && *entries; entries++)
+                if (strncmp(*entries, name, n) == 0 && (*entries)[n] == '=')
+                        return *entries + n + 1;
+        return NULL;
+}
+
 static void free_watch(struct config_watch *w)
 {
         for (size_t s = 0; w->service && s < w->service_count; s++) {
@@ -336,15 +346,12 @@ bool config_fence_is_poison_pill(const struct config_fence *f)
 
 const char *config_poison_pill_device(const struct config *c)
 {
-        const struct config_fence *pill = NULL;
-
-        for (size_t i = 0; i < c->fence_count && !pill; i++)
-                if (config_fence_is_poison_pill(&c->fence[i]))
-                        pill = &c->fence[i];
-        for (char **o = pill ? pill->option : NULL; o && *o; o++)
-                if (text_starts_with(*o, "device="))
-                        return *o + 7;
-        return pill ? c->arbiter.device : NULL;
+        for (size_t i = 0; i < c->fence_count; i++)
+                if (config_fence_is_poison_pill(&c->fence[i])) {
+                        const char *device = config_pair_value(c->fence[i].option, "device");
+                        return device ? device : c->arbiter.device;
+                }
+        return NULL;
 }
 
 bool config_can_fence(const struct config *c, int node)
@@ -355,6 +362,14 @@ bool config_can_fence(const struct config *c, int node)
         return false;
 }
 
+bool config_can_fence_group(const struct config *c, const struct config_group *g)
+{
+        for (size_t i = 0; i < g->node_count; i++)
+                if (!config_can_fence(c, g->node[i]))
+                        return false;
+        return g->node_count > 0;
+}
+
 static void renumber_node_list(uint8_t *node, size_t count, const uint8_t *to)
 {
         for (size_t i = 0; i < count; i++)
@@ -363,14 +378,12 @@ static void renumber_node_list(uint8_t *node, size_t count, const uint8_t *to)
 
 int config_renumber_nodes(struct config *c, const uint32_t *ids, size_t count)
 {
-        struct config_node *node = config_xcalloc(NODES_MAX + 1, sizeof(*node));
         uint8_t to[NODES_MAX];
         size_t next = count;
 
-        if (count > NODES_MAX) {
-                free(node);
+        if (count > NODES_MAX)
                 return -E2BIG;
-        }
+        struct config_node *node = config_xcalloc(NODES_MAX + 1, sizeof(*node));
         for (size_t i = 0; i < count; i++)
                 node[i].id = ids[i];
         for (size_t i = 0; i < c->node_count; i++) {

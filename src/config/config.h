@@ -422,6 +422,8 @@ int config_find_watch(const struct config *c, const char *name);
  * there is no match. */
 int config_find_watch_target(const struct config *c, const char *text, int *ret_watch, int *ret_service,
                              int *ret_host);
+/* Returns the value of `name` in a list of NAME=VALUE entries, or NULL. */
+const char *config_pair_value(char *const *entries, const char *name);
 
 /* Returns true for `agent = disk`, which writes a poison pill to a shared disk. */
 bool config_fence_is_poison_pill(const struct config_fence *f);
@@ -429,6 +431,8 @@ bool config_fence_is_poison_pill(const struct config_fence *f);
 const char *config_poison_pill_device(const struct config *c);
 /* Returns true if any fence device is configured for the node with this index. */
 bool config_can_fence(const struct config *c, int node);
+/* Returns true if the group has nodes, and all of them can be fenced. */
+bool config_can_fence_group(const struct config *c, const struct config_group *g);
 
 /* Fills `c->link` from the nodes' settings. config_load() calls this function itself. Returns the number of
  * links that the settings define. This number may exceed LINKS_MAX, but only the first LINKS_MAX links are

@@ -201,11 +201,6 @@ span config_serial_heartbeat_time(const struct config *c, int baud)
                        1000000 / baud);
 }
 
-static const char *base_name(const char *path)
-{
-        return strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-}
-
 const char *config_link_name(const struct config *c, int link, int self, int node,
                              char name[static LINK_NAME_SIZE])
 {
@@ -221,7 +216,7 @@ const char *config_link_name(const struct config *c, int link, int self, int nod
         case LINK_BROADCAST: snprintf(name, LINK_NAME_SIZE, "bcast %.40s", text); break;
         case LINK_SERIAL:
                 s = self == node ? NULL : config_link_serial(c, link, self, node);
-                snprintf(name, LINK_NAME_SIZE, "serial%s%.40s", s ? " " : "", s ? base_name(s->device) : "");
+                snprintf(name, LINK_NAME_SIZE, "serial%s%.40s", s ? " " : "", s ? basename(s->device) : "");
                 break;
         case LINK_DISK: text_copy(name, LINK_NAME_SIZE, "disk"); break;
         case LINK_TYPE_COUNT: assert(!"a kind");

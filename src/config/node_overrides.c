@@ -31,20 +31,9 @@ const struct ip *config_node_local_ip(const struct config_node *n)
         return config_local_ip(n, config_node_ip(n));
 }
 
-/* Returns the text after "NAME=" in the list, or NULL. */
-static const char *find_pair_value(char *const *pairs, const char *name)
-{
-        size_t length = strlen(name);
-
-        for (; pairs && *pairs; pairs++)
-                if (strncmp(*pairs, name, length) == 0 && (*pairs)[length] == '=')
-                        return *pairs + length + 1;
-        return NULL;
-}
-
 const char *config_local_interface(const struct config_node *n, const char *name)
 {
-        const char *own = find_pair_value(n->interfaces, name);
+        const char *own = config_pair_value(n->interfaces, name);
 
         return own ? own : name;
 }
@@ -71,7 +60,7 @@ static int parse_interface_mapping(const struct config_setting *setting, const s
                         why, size,
                         "is not a pair of interface names; write the name that the configuration uses and "
                         "then the name on this node, as in \"eth0=ens18\"");
-        if (find_pair_value(*list, name))
+        if (config_pair_value(*list, name))
                 return value_reject(why, size,
                                     "gives the interface %s a second name; remove one of the values", name);
         return config_list_add(list, text, INTERFACES_MAX, why, size);
@@ -99,7 +88,7 @@ const struct value_type value_type_gate_patterns = {"patterns of interface names
 
 static void map_interface_name(const struct config_node *n, char name[static IFNAMSIZ])
 {
-        const char *own = find_pair_value(n->interfaces, name);
+        const char *own = config_pair_value(n->interfaces, name);
 
         if (own)
                 text_copy(name, IFNAMSIZ, own);
@@ -109,7 +98,7 @@ static void map_check_interfaces(const struct config_node *n, struct config_chec
 {
         for (struct config_check *k = check; count > 0; k++, count--) {
                 const char *own = k->type == CHECK_INTERFACE
-                                          ? find_pair_value(n->interfaces, k->interface.device)
+                                          ? config_pair_value(n->interfaces, k->interface.device)
                                           : NULL;
                 if (!own)
                         continue;

@@ -10,16 +10,6 @@
 
 #define RESERVATION_KEY_DIGITS_MAX 16
 
-const char *config_fence_option_value(char *const *entries, const char *name)
-{
-        size_t n = strlen(name);
-
-        for (; entries && *entries; entries++)
-                if (strncmp(*entries, name, n) == 0 && (*entries)[n] == '=')
-                        return *entries + n + 1;
-        return NULL;
-}
-
 static bool uses_agent(const struct config_fence *f, const char *name)
 {
         return strcmp(fence_agent_name(f->agent), name) == 0;
@@ -33,9 +23,9 @@ bool config_fence_uses_reservations(const struct config_fence *f)
 const char *config_reservation_key(const struct config *c, const struct config_fence *f, int node,
                                    char generated[static UNFENCE_KEY_SIZE])
 {
-        const char *key = config_fence_option_value(f->option, "key");
+        const char *key = config_pair_value(f->option, "key");
 
-        key = key ? key : config_fence_option_value(f->plug, c->node[node].name);
+        key = key ? key : config_pair_value(f->plug, c->node[node].name);
         /* Generate a key only for fence_scsi. The key of fence_mpath must match multipath.conf. */
         if (key || !uses_agent(f, "fence_scsi"))
                 return key;
@@ -61,7 +51,7 @@ static bool option_affects_storage_access(const struct config_fence *f, const ch
 
 uint32_t config_unfence_digest(const struct config *c, const struct config_fence *f, int node)
 {
-        const char *plug = config_fence_option_value(f->plug, c->node[node].name);
+        const char *plug = config_pair_value(f->plug, c->node[node].name);
         uint32_t digest = text_hash(f->agent) + (plug ? 3 * text_hash(plug) : 0);
 
         for (char **o = f->option; o && *o; o++)
@@ -137,7 +127,7 @@ static bool has_device(const char *devices, const char *device)
 
 static void validate_reservations(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
-        const char *devices = config_fence_option_value(f->option, "devices");
+        const char *devices = config_pair_value(f->option, "devices");
 
         for (size_t i = 0; i < f->node_count; i++)
                 validate_reservation_key(t, c, f, i);
@@ -158,7 +148,7 @@ static void validate_reservations(struct config_tree *t, const struct config *c,
                                         f->name, r->name, r->filesystem.device);
 }
 
-static bool level_has_power_device(const struct config *c, int level, int node)
+bool config_fence_level_cuts_power(const struct config *c, int level, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 if (f->level == level && memchr(f->node, node, f->node_count) && !f->unfence &&
@@ -169,7 +159,7 @@ static bool level_has_power_device(const struct config *c, int level, int node)
 
 static bool leaves_node_running(const struct config *c, const struct config_fence *f, int node)
 {
-        return config_unfence_is_required(f, node) && !level_has_power_device(c, f->level, node);
+        return config_unfence_is_required(f, node) && !config_fence_level_cuts_power(c, f->level, node);
 }
 
 bool config_fences_storage_only(const struct config *c, int node)
@@ -184,7 +174,7 @@ bool config_fence_only_isolates(const struct config *c, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 if (memchr(f->node, node, f->node_count) && (f->unfence || fence_agent_is_fabric(f->agent)) &&
-                    !level_has_power_device(c, f->level, node))
+                    !config_fence_level_cuts_power(c, f->level, node))
                         return true;
         return false;
 }

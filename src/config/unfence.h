@@ -7,8 +7,6 @@
 
 #define UNFENCE_KEY_SIZE 24
 
-/* Returns the value of `name` in a list of NAME=VALUE entries, or NULL. */
-const char *config_fence_option_value(char *const *entries, const char *name);
 /* Returns true if the agent works with SCSI persistent reservations. */
 bool config_fence_uses_reservations(const struct config_fence *f);
 /* Returns the node's reservation key, which may point into `generated`. Returns NULL if the section lacks a
@@ -17,6 +15,8 @@ const char *config_reservation_key(const struct config *c, const struct config_f
                                    char generated[static UNFENCE_KEY_SIZE]);
 /* Returns true if the node has to unfence itself with this device. */
 bool config_unfence_is_required(const struct config_fence *f, int node);
+/* Returns true if a device of this fencing level cuts the node's power. */
+bool config_fence_level_cuts_power(const struct config *c, int level, int node);
 /* Returns true if one of the node's fencing levels relies on storage fencing (`unfence = yes`) and has no
  * device that cuts the power. The node can then count as fenced while it is still running. */
 bool config_fences_storage_only(const struct config *c, int node);

@@ -1,6 +1,7 @@
 /* Builds the cluster, nodes, arbiter, fence devices, groups, resources and checks from the syntax tree. */
 #include "config/build/build.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/build/build_internal.h"
 #include "config/node_attributes.h"
@@ -85,8 +86,42 @@ static int compare_checks_by_name(const void *a, const void *b)
         return strcmp(x->name, y->name);
 }
 
+/* Builds the checks inside a section, and sorts them by name. */
 static void build_checks(struct config_tree *t, const struct config_entry *e, struct config_check **ret_list,
-                         size_t *ret_count, struct config *c);
+                         size_t *ret_count, struct config *c)
+{
+        struct config_check *list = config_xcalloc(e->child_count + 1, sizeof(*list));
+        size_t count = 0;
+
+        for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
+                const struct config_entry *child = e->child[i];
+                struct config_check *check = &list[count], *same = list;
+                if (!child->is_section || strcmp(child->keyword, "check") != 0)
+                        continue;
+                if (count == CHECKS_MAX) {
+                        config_error(t, child->place, "too many checks; the maximum is %d per %s", CHECKS_MAX,
+                                     e->keyword);
+                        break;
+                }
+                if (!config_build_check(t, child, check, c))
+                        continue;
+                while (same < check && strcmp(same->name, check->name) != 0)
+                        same++;
+                if (same < check) {
+                        config_report_duplicate(
+                                t, child, check->name, same->place,
+                                "give one of the two checks a different name, for example name = front");
+                        config_check_destroy(check);
+                        memset(check, 0, sizeof(*check));
+                        continue;
+                }
+                count++;
+        }
+        if (count > 1)
+                qsort(list, count, sizeof(*list), compare_checks_by_name);
+        *ret_list = list;
+        *ret_count = count;
+}
 
 static void build_node(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
@@ -219,43 +254,6 @@ bool config_build_check(struct config_tree *t, const struct config_entry *e, str
                         "check %s: the values in this check section are too long; shorten them to at most %d characters in total",
                         check->name, CHECK_ENCODED_MAX - 500);
         return true;
-}
-
-/* Builds the checks inside a section, and sorts them by name. */
-static void build_checks(struct config_tree *t, const struct config_entry *e, struct config_check **ret_list,
-                         size_t *ret_count, struct config *c)
-{
-        struct config_check *list = config_xcalloc(e->child_count + 1, sizeof(*list));
-        size_t count = 0;
-
-        for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
-                const struct config_entry *child = e->child[i];
-                struct config_check *check = &list[count], *same = list;
-                if (!child->is_section || strcmp(child->keyword, "check") != 0)
-                        continue;
-                if (count == CHECKS_MAX) {
-                        config_error(t, child->place, "too many checks; the maximum is %d per %s", CHECKS_MAX,
-                                     e->keyword);
-                        break;
-                }
-                if (!config_build_check(t, child, check, c))
-                        continue;
-                while (same < check && strcmp(same->name, check->name) != 0)
-                        same++;
-                if (same < check) {
-                        config_report_duplicate(
-                                t, child, check->name, same->place,
-                                "give one of the two checks a different name, for example name = front");
-                        config_check_destroy(check);
-                        memset(check, 0, sizeof(*check));
-                        continue;
-                }
-                count++;
-        }
-        if (count > 1)
-                qsort(list, count, sizeof(*list), compare_checks_by_name);
-        *ret_list = list;
-        *ret_count = count;
 }
 
 /* Moves the group's replicated resource (a database or DRBD) to the front. The other resources depend on it,
@@ -407,10 +405,7 @@ static void report_unknown_sections(struct config_tree *t)
 
         for (size_t i = 0; i < t->root->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *e = t->root->child[i];
-                bool is_known = false;
-                for (size_t k = 0; k < count; k++)
-                        is_known |= e->is_section && strcmp(known[k], e->keyword) == 0;
-                if (!is_known)
+                if (!e->is_section || text_index(e->keyword, known, count) < 0)
                         config_report_unknown_entry(t, t->root, "root", NULL, e);
                 else if (strcmp(e->keyword, "cluster") == 0 && config_entry_find(t->root, "cluster") != e)
                         config_report_duplicate(

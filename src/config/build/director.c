@@ -27,7 +27,6 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
 {
         struct config_real_server *r = &p->server[p->server_count];
         struct setting_target to = {.object = r, .config = c};
-        struct config_real_server explicit = {0};
 
         r->place = e->place;
         if (!e->title || ip_parse_endpoint(e->title, &r->ip, &r->port) < 0) {
@@ -44,15 +43,14 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
                                                 "remove one of the two definitions");
                         return;
                 }
-        explicit = *r;
         config_build_settings(t, e, "real", NULL, &to);
         /* The server inherits from its pool every setting that it does not set itself. */
         const struct config_real_server own = *r;
         *r = p->server_defaults;
-        memcpy(r->name, explicit.name, sizeof(r->name));
-        r->place = explicit.place;
-        r->ip = explicit.ip;
-        r->port = explicit.port;
+        memcpy(r->name, own.name, sizeof(r->name));
+        r->place = own.place;
+        r->ip = own.ip;
+        r->port = own.port;
         r->hooks = own.hooks;
         if (config_entry_find(e, "forward"))
                 r->forward = own.forward;
@@ -82,10 +80,8 @@ static struct config_entry *clone_check_for_server(const struct config_entry *e,
         ip_format(&r->ip, address);
         snprintf(port, sizeof(port), "%u", r->port);
         struct config_entry *mine = config_clone_check_for_host(e, address, r->port ? port : NULL);
-        const struct config_setting *row;
-        bool has_port = false;
-        for (size_t i = 0; (row = schema_next_setting("check", e->title, &i));)
-                has_port |= strcmp(row->name, "port") == 0 && strcmp(e->title, "mirror") != 0;
+        bool has_port = config_find_setting("check", e->title, "port") && strcmp(e->title, "mirror") != 0;
+
         if (has_port && r->port && !config_entry_find(e, "port") && !config_entry_find(e, "socket")) {
                 struct config_entry *setting = config_entry_new("port", NULL, e->place);
                 config_entry_add_value(setting, port, e->place.line);

@@ -303,21 +303,14 @@ static int diff_nodes(const struct config *a, const struct config *b, FILE *to)
         return count;
 }
 
-static const struct config_fence *find_fence(const struct config *c, const char *name)
-{
-        for (size_t i = 0; i < c->fence_count; i++)
-                if (strcmp(c->fence[i].name, name) == 0)
-                        return &c->fence[i];
-        return NULL;
-}
-
 static int diff_fence_devices(const struct config *a, const struct config *b, FILE *to)
 {
         char who[64];
         int count = 0;
 
         for (size_t i = 0; i < a->fence_count; i++) {
-                const struct config_fence *fresh = find_fence(b, a->fence[i].name);
+                const struct config_fence *fresh =
+                        find_by_name(b->fence, b->fence_count, sizeof(*b->fence), a->fence[i].name);
                 snprintf(who, sizeof(who), "fence %s", a->fence[i].name);
                 if (!fresh)
                         count += report_change(to, "%s: removed\n", who);
@@ -326,7 +319,7 @@ static int diff_fence_devices(const struct config *a, const struct config *b, FI
                                                to);
         }
         for (size_t i = 0; i < b->fence_count; i++)
-                if (!find_fence(a, b->fence[i].name))
+                if (!find_by_name(a->fence, a->fence_count, sizeof(*a->fence), b->fence[i].name))
                         count += report_change(to, "fence %s: added\n", b->fence[i].name);
         return count;
 }

@@ -2,6 +2,7 @@
  * virtual service. */
 #include "config/output/digest.h"
 
+#include "base/hash.h"
 #include "base/system/memory_file.h"
 #include "config/output/print_internal.h"
 #include "config/parser/syntax_tree.h"
@@ -9,15 +10,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define FNV64_OFFSET_BASIS 14695981039346656037ULL
-
-static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
-{
-        for (size_t i = 0; i < n; i++)
-                hash = (hash ^ (uint8_t)text[i]) * 1099511628211ULL;
-        return hash;
-}
 
 /* Returns true if the value is the setting's default. The default for an alert's `on` setting is the list of
  * events in ALERT_DEFAULT_EVENTS. */
@@ -46,19 +38,19 @@ static void hash_line(void *user, const struct config_line *line)
 
         if (!setting || !setting->original_default ||
             !is_default_value(setting, line->value, line->length - before)) {
-                *hash = fnv64(*hash, line->text, line->length);
+                *hash = hash_bytes(*hash, line->text, line->length);
         } else if (setting->original_default[0]) {
-                *hash = fnv64(*hash, line->text, before);
-                *hash = fnv64(*hash, setting->original_default, strlen(setting->original_default));
+                *hash = hash_bytes(*hash, line->text, before);
+                *hash = hash_bytes(*hash, setting->original_default, strlen(setting->original_default));
         } else {
                 return;
         }
-        *hash = fnv64(*hash, "\n", 1);
+        *hash = hash_bytes(*hash, "\n", 1);
 }
 
 static uint64_t digest_text(const char *text)
 {
-        uint64_t hash = FNV64_OFFSET_BASIS;
+        uint64_t hash = HASH_INITIAL;
 
         config_for_each_line(text, hash_line, &hash);
         return hash;
@@ -90,15 +82,15 @@ static void digest_director(const struct config *c, struct config_director *d)
 static void compute_membership_digests(struct config *c)
 {
         const char *arbiter = config_arbiter_type_name(c->arbiter.type);
-        uint64_t members = FNV64_OFFSET_BASIS, vote = fnv64(FNV64_OFFSET_BASIS, arbiter, strlen(arbiter));
+        uint64_t members = HASH_INITIAL, vote = hash_bytes(HASH_INITIAL, arbiter, strlen(arbiter));
 
         for (size_t i = 0; i < c->node_count; i++)
-                members = fnv64(members, c->node[i].name, strlen(c->node[i].name) + 1);
-        members = fnv64(members, arbiter, strlen(arbiter));
+                members = hash_bytes(members, c->node[i].name, strlen(c->node[i].name) + 1);
+        members = hash_bytes(members, arbiter, strlen(arbiter));
         /* Include the arbiter's disk, so that nodes that vote on different disks cannot form one cluster. */
-        members = fnv64(members, c->arbiter.device, strlen(c->arbiter.device));
+        members = hash_bytes(members, c->arbiter.device, strlen(c->arbiter.device));
         c->members_digest = (uint32_t)(members ^ members >> 32);
-        vote = fnv64(vote, c->arbiter.device, strlen(c->arbiter.device));
+        vote = hash_bytes(vote, c->arbiter.device, strlen(c->arbiter.device));
         c->arbiter_digest = (uint32_t)(vote ^ vote >> 32);
 }
 
@@ -112,7 +104,7 @@ static void digest_groups(struct config *c)
                 assert(begin);
                 end = strstr(begin, "\n}\n");
                 assert(end);
-                uint64_t hash = fnv64(FNV64_OFFSET_BASIS, begin, (size_t)(end - begin));
+                uint64_t hash = hash_bytes(HASH_INITIAL, begin, (size_t)(end - begin));
                 c->group[g].digest = (uint32_t)(hash ^ hash >> 32) | 1;
         }
 }

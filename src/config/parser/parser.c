@@ -47,11 +47,9 @@ struct config_parser {
         int setting_line;
 };
 
-static void report_syntax_error(struct config_parser *parser, int line, const char *format, ...)
-        __attribute__((format(printf, 3, 4)));
-
 /* Records a syntax error and stops parsing, because the rest of the file cannot be interpreted reliably. */
-static void report_syntax_error(struct config_parser *parser, int line, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void report_syntax_error(struct config_parser *parser, int line,
+                                                                      const char *format, ...)
 {
         char text[512];
         va_list args;
@@ -303,7 +301,7 @@ static void parse_section(struct config_parser *parser, struct config_entry *par
 /* Parses one setting, section or include("FILE") directive. The current token is its keyword. */
 static void parse_entry(struct config_parser *parser, struct config_entry *parent, const char *section)
 {
-        char *word = config_xstrdup(parser->token_text), *title = NULL;
+        auto_free char *word = config_xstrdup(parser->token_text), *title = NULL;
         bool is_include = strcmp(word, "include") == 0;
         int line = parser->token_line;
 
@@ -333,8 +331,6 @@ static void parse_entry(struct config_parser *parser, struct config_entry *paren
                                 skip_section(parser);
                 }
         }
-        free(word);
-        free(title);
 }
 
 /* Parses entries up to the closing '}', or at the top level up to the end of the file. */
@@ -371,11 +367,10 @@ void config_tree_parse_text(struct config_tree *t, const char *name, const char 
 void config_tree_parse_file(struct config_tree *t, const char *path)
 {
         char why[SOURCE_REASON_SIZE];
-        char *text = config_source_read_file(path, why);
+        auto_free char *text = config_source_read_file(path, why);
 
         if (text) {
                 config_tree_parse_text(t, path, text);
-                free(text);
                 if (why[0])
                         config_warning(t, (struct config_location){0}, "%s", why);
                 return;
@@ -417,7 +412,7 @@ static void include_file(struct config_tree *t, struct config_location place, co
                         return;
                 }
         }
-        char *text = config_source_read_file(path, why);
+        auto_free char *text = config_source_read_file(path, why);
         if (!text) {
                 config_error(t, place, "cannot include %s: %s", path, why);
                 t->incomplete = true;
@@ -431,7 +426,6 @@ static void include_file(struct config_tree *t, struct config_location place, co
                 parse_file_text(t, file, text);
         if (file >= 0 && why[0])
                 config_warning(t, (struct config_location){.file = file}, "%s", why);
-        free(text);
 }
 
 /* Includes all files that match the pattern, in alphabetical order. It is not an error if none matches,

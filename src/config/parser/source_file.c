@@ -1,6 +1,7 @@
 /* Reads a configuration file, and checks its size, permissions and encoding. */
 #include "config/parser/source_file.h"
 
+#include "base/cleanup.h"
 #include "base/io.h"
 #include "base/parse.h"
 #include "config/parser/syntax_tree.h"
@@ -105,7 +106,7 @@ char *config_source_read_fd(int fd, char why[static SOURCE_REASON_SIZE])
 char *config_source_read_file(const char *path, char why[static SOURCE_REASON_SIZE])
 {
         /* Check and read through one descriptor, so that both apply to the same file. */
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         char *text = NULL;
         struct stat st;
 
@@ -123,11 +124,8 @@ char *config_source_read_file(const char *path, char why[static SOURCE_REASON_SI
                         text = NULL;
                 } else {
                         warn_if_non_root_writable(path, &st, why);
+                        normalize_text(text);
                 }
         }
-        if (fd != -1)
-                close(fd);
-        if (text)
-                normalize_text(text);
         return text;
 }

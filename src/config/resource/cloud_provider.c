@@ -14,16 +14,6 @@ const char *const provider_kind_names[] = {
         "aws-route", "openstack-floating", "script",        NULL};
 _Static_assert(ARRAY_SIZE(provider_kind_names) == PROVIDER_TYPE_COUNT + 1, "every provider has a name");
 
-static int parse_file_path(const struct config_setting *setting, const struct setting_target *to,
-                           const char *text, char *why, size_t size)
-{
-        if (text[0] == '/')
-                return value_type_string.parse(setting, to, text, why, size);
-        return value_reject(why, size, "is not an absolute path; start it with '/'");
-}
-
-const struct value_type value_type_provider_file = {"a path", parse_file_path, value_format_string};
-
 static int parse_region(const struct config_setting *setting, const struct setting_target *to,
                         const char *text, char *why, size_t size)
 {

@@ -41,7 +41,7 @@ struct config_tree;
 struct value_type;
 
 extern const char *const provider_kind_names[]; /* Indexed by enum provider_type; NULL-terminated. */
-extern const struct value_type value_type_provider_file, type_provider_region, type_provider_tables;
+extern const struct value_type type_provider_region, type_provider_tables;
 
 /* Returns the value of the setting `provider`, such as "aws-route". */
 const char *config_provider_type_name(enum provider_type kind);

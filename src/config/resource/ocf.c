@@ -252,12 +252,10 @@ bool config_ocf_has_exclusive_data(const struct config_resource *r)
         if (r->ocf.promotable || r->ocf.live_migration)
                 /* Only one node at a time may have the promoted instance, or run the migratable resource. */
                 return true;
-        for (size_t i = 0; type && strcmp(r->ocf.agent, "heartbeat:Filesystem") == 0 &&
-                           i < ARRAY_SIZE(shared_filesystem_types);
-             i++)
-                if (strcmp(type, shared_filesystem_types[i]) == 0)
-                        return false;
-        return text_index(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents)) >= 0 ||
+        if (type && strcmp(r->ocf.agent, "heartbeat:Filesystem") == 0 &&
+            text_index(type, shared_filesystem_types, ARRAY_SIZE(shared_filesystem_types)) >= 0)
+                return false;
+        return config_ocf_manages_disk(r->ocf.agent) ||
                text_index(r->ocf.agent, data_agents, ARRAY_SIZE(data_agents)) >= 0;
 }
 
@@ -275,8 +273,7 @@ bool config_disks_fence_old_owner(const struct config *c, const struct config_gr
                 const struct config_resource *r = &g->resource[i];
                 if ((r->kind == RESOURCE_FILESYSTEM && r->filesystem.guard != DISK_GUARD_RESERVATION) ||
                     config_as_ocf(r)->promotable ||
-                    (r->kind == RESOURCE_OCF &&
-                     text_index(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents)) >= 0))
+                    (r->kind == RESOURCE_OCF && config_ocf_manages_disk(r->ocf.agent)))
                         return false;
         }
         return config_first_filesystem(g) != NULL;

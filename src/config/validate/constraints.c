@@ -250,12 +250,7 @@ static void validate_colocation(struct config_tree *t, const struct config *c,
                                 group->name, *name);
         }
         for (uint8_t o = 0; own->inherits_placement && o < s->group_count; o++) {
-                bool shared = false;
-                if (!(own->with & 1ULL << o))
-                        continue;
-                for (uint8_t i = 0; i < own->node_count; i++)
-                        shared |= group_has_node(&s->group[o], own->node[i]);
-                if (!shared)
+                if (own->with & 1ULL << o && !config_groups_share_node(group, &c->group[o]))
                         config_error(
                                 t, place,
                                 "group %s must run with group %s, but they have no node in common; add the same "

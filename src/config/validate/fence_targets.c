@@ -142,15 +142,6 @@ static void validate_device_pair(const struct error_reporter *to, const struct c
                                                           (struct fenced_node){b, c->node[b->node[k]].name});
 }
 
-static bool level_has_power_device(const struct config *c, int level, int node)
-{
-        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
-                if (f->level == level && memchr(f->node, node, f->node_count) && !f->unfence &&
-                    !fence_agent_is_fabric(f->agent) && !fence_agent_is_test_only(f->agent))
-                        return true;
-        return false;
-}
-
 /* With `arbiter fence`, requires each fencing level to include a device that cuts the node's power. A node
  * wins the tiebreaking vote as soon as any one level succeeds, so no level may leave the other node
  * running. */
@@ -158,7 +149,7 @@ static void validate_fence_arbiter(const struct error_reporter *to, const struct
                                    const struct config_fence *f)
 {
         for (size_t i = 0; i < f->node_count; i++) {
-                if (level_has_power_device(c, f->level, f->node[i]))
+                if (config_fence_level_cuts_power(c, f->level, f->node[i]))
                         continue;
                 if (fence_agent_is_test_only(f->agent)) {
                         report_error(

@@ -173,14 +173,6 @@ static void validate_resource(struct config_tree *t, const struct config *c, siz
 
 /* Groups. */
 
-static bool can_fence_all_nodes(const struct config *c, const struct config_group *g)
-{
-        for (size_t i = 0; i < g->node_count; i++)
-                if (!config_can_fence(c, g->node[i]))
-                        return false;
-        return g->node_count > 0;
-}
-
 static void validate_group(struct config_tree *t, const struct config *c, size_t index)
 {
         const struct config_group *g = &c->group[index];
@@ -198,7 +190,7 @@ static void validate_group(struct config_tree *t, const struct config *c, size_t
                              "process or script",
                              g->name);
         if (g->exclusive == EXCLUSIVE_DATA && !config_first_filesystem(g) && !g->policy.accept_split &&
-            !can_fence_all_nodes(c, g) && config_risks_split_brain(c))
+            !config_can_fence_group(c, g) && config_risks_split_brain(c))
                 config_error(
                         t, g->place,
                         "group %s has exclusive = data%s%s, so it must never run on two nodes at once. With "
@@ -375,21 +367,19 @@ static void validate_poison_pill(struct config_tree *t, const struct config *c, 
 
 static void validate_fence_devices(struct config_tree *t, const struct config *c)
 {
-        static const char *const passwords[] = {"passwd=", "password="};
-
         for (size_t i = 0; i < c->fence_count; i++) {
                 const struct config_fence *f = &c->fence[i];
                 validate_fence_plugs(t, c, f);
                 if (config_fence_is_poison_pill(f))
                         validate_poison_pill(t, c, f);
                 for (char **o = f->option; o && *o; o++)
-                        for (size_t k = 0; f->password_file[0] && k < ARRAY_SIZE(passwords); k++)
-                                if (text_starts_with(*o, passwords[k]))
-                                        config_error(
-                                                t, f->place,
-                                                "fence %s: the password is set in both 'option' and 'password-file'; "
-                                                "remove the password from 'option'",
-                                                f->name);
+                        if (f->password_file[0] &&
+                            (text_starts_with(*o, "passwd=") || text_starts_with(*o, "password=")))
+                                config_error(
+                                        t, f->place,
+                                        "fence %s: the password is set in both 'option' and 'password-file'; "
+                                        "remove the password from 'option'",
+                                        f->name);
                 for (char **o = f->option; o && *o; o++)
                         if (text_starts_with(*o, "action=") || text_starts_with(*o, "option="))
                                 config_error(

@@ -129,10 +129,9 @@ static void configure_stonith_plugin(struct fence_agent *a, const char *plugin)
 
 static bool add_node_parameters(struct fence_agent *a, const struct config_fence *f, const char *name)
 {
-        const char *plug = config_fence_option_value(f->plug, name),
-                   *option = config_fence_option_value(f->option, "plug");
+        const char *plug = config_pair_value(f->plug, name), *option = config_pair_value(f->option, "plug");
 
-        option = option ? option : config_fence_option_value(f->option, "port");
+        option = option ? option : config_pair_value(f->option, "port");
         if (a->plugin[0])
                 return text_copy(a->plug, sizeof(a->plug), plug ? plug : name);
         if (!plug && !option && f->list_nodes)
@@ -150,13 +149,11 @@ static bool configure_scsi_reservations(struct fence_agent *a, const struct conf
                                         const struct config_fence *f, int node)
 {
         bool mpath = strcmp(fence_agent_name(f->agent), "fence_mpath") == 0;
-        const char *disks = config_fence_option_value(f->option, "devices");
-        const char *tool =
-                config_fence_option_value(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
+        const char *disks = config_pair_value(f->option, "devices");
+        const char *tool = config_pair_value(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
         char generated[UNFENCE_KEY_SIZE];
-        const char *key = config_fence_option_value(f->option, "key")
-                                  ? NULL
-                                  : config_reservation_key(c, f, node, generated);
+        const char *key =
+                config_pair_value(f->option, "key") ? NULL : config_reservation_key(c, f, node, generated);
 
         if (!tool)
                 tool = mpath ? "mpathpersist" : "sg_persist";

@@ -11,19 +11,24 @@
 /* Validates the broadcast address, the periodic announcements and the routing table of each virtual IP.
  * Called by config_validate(). */
 
-/* Returns true if `ip` belongs to a node or a resource. If such an address were the broadcast address, the
- * kernel would broadcast the traffic for that host. */
-static bool is_cluster_address(const struct config *c, const struct ip *ip)
+static bool is_node_address(const struct config *c, const struct ip *ip)
 {
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t i = 0; i < c->node[n].address_count; i++)
                         if (ip_equal(&c->node[n].address[i], ip))
                                 return true;
+        return false;
+}
+
+/* Returns true if `ip` belongs to a node or a resource. If such an address were the broadcast address, the
+ * kernel would broadcast the traffic for that host. */
+static bool is_cluster_address(const struct config *c, const struct ip *ip)
+{
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (ip_equal(config_resource_ip(&c->group[g].resource[i]), ip))
                                 return true;
-        return false;
+        return is_node_address(c, ip);
 }
 
 static void validate_broadcast(struct config_tree *t, const struct config *c, const struct config_resource *r)
@@ -128,15 +133,6 @@ static void validate_virtual_ip(struct config_tree *t, const struct config_resou
                              "address %s: '%s' does not apply to a virtual IP with 'bgp', which is on the "
                              "loopback interface; remove the setting",
                              r->name, find_lan_only_setting(r));
-}
-
-static bool is_node_address(const struct config *c, const struct ip *ip)
-{
-        for (size_t n = 0; n < c->node_count; n++)
-                for (size_t i = 0; i < c->node[n].address_count; i++)
-                        if (ip_equal(&c->node[n].address[i], ip))
-                                return true;
-        return false;
 }
 
 /* Returns a group in which another resource manages the same IP address as the anycast resource `r` of group

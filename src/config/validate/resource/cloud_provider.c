@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "config/resource/mac.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 
@@ -101,14 +102,6 @@ static void validate_provider_values(struct config_tree *t, const struct config_
                              r->name, PROVIDER_COMMAND_SIZE - 1);
 }
 
-static bool groups_share_node(const struct config_group *a, const struct config_group *b)
-{
-        for (size_t i = 0; i < a->node_count; i++)
-                if (memchr(b->node, a->node[i], b->node_count))
-                        return true;
-        return false;
-}
-
 /* Reports an error, and returns true, if the cloud provider cannot assign the addresses `r` and `earlier`
  * independently, so that moving one would disturb the other. */
 static bool report_address_conflict(struct config_tree *t, const struct config_group *g,
@@ -118,7 +111,7 @@ static bool report_address_conflict(struct config_tree *t, const struct config_g
         if (config_as_address(earlier)->provider.type != r->address.provider.type)
                 return false;
         if (has_provider_in(r, NAT_PROVIDERS) && strcmp(r->address.device, earlier->address.device) == 0 &&
-            groups_share_node(g, earlier_group)) {
+            config_groups_share_node(g, earlier_group)) {
                 config_error(t, r->place,
                              "address %s: with provider = %s, a network interface can have only one such "
                              "address, and %s can be on the same interface; attach the public addresses to "
@@ -157,7 +150,7 @@ static void validate_alias_count(struct config_tree *t, const struct config *c, 
                         earlier +=
                                 config_as_address(&o->resource[i])->provider.type == PROVIDER_HETZNER_ALIAS &&
                                 strcmp(o->resource[i].address.device, r->address.device) == 0 &&
-                                groups_share_node(g, o);
+                                config_groups_share_node(g, o);
         if (earlier == HETZNER_ALIASES_MAX)
                 config_warning(
                         t, r->place,

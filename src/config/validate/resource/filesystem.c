@@ -225,20 +225,12 @@ static void config_validate_mount_points(struct config_tree *t, const struct con
 
 /* Validation of the group. */
 
-static bool can_fence_all_nodes(const struct config *c, const struct config_group *g)
-{
-        for (size_t i = 0; i < g->node_count; i++)
-                if (!config_can_fence(c, g->node[i]))
-                        return false;
-        return g->node_count > 0;
-}
-
 /* Requires protection against split brain. Unlike for other data, `accept-split` is not allowed, because a
  * file system that two nodes write to is destroyed entirely. */
 static void validate_split_brain_safety(struct config_tree *t, const struct config *c,
                                         const struct config_group *g, const struct config_resource *r)
 {
-        bool fenced = can_fence_all_nodes(c, g);
+        bool fenced = config_can_fence_group(c, g);
         bool weak = config_risks_split_brain(c) && !fenced;
 
         if (g->node_count < 2)

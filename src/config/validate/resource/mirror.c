@@ -18,13 +18,10 @@ static bool is_system_directory(const char *path)
                                             "/var", "/var/lib", "/var/log", "/var/run", "/var/tmp"};
         static const char *const below[] = {"/boot/", "/dev/", "/proc/", "/run/", "/sys/"};
 
-        for (size_t i = 0; i < ARRAY_SIZE(whole); i++)
-                if (strcmp(path, whole[i]) == 0)
-                        return true;
         for (size_t i = 0; i < ARRAY_SIZE(below); i++)
                 if (text_starts_with(path, below[i]))
                         return true;
-        return false;
+        return text_index(path, whole, ARRAY_SIZE(whole)) >= 0;
 }
 
 /* Returns the reason why an exclude pattern cannot match, or NULL. */

@@ -259,12 +259,10 @@ static void report_resource_conflict(struct config_tree *t, const struct config_
  * that distributions use. */
 static bool systemd_unit_starts_database(const char *unit, const struct config_resource *copy)
 {
-        static const char *const mariadb[] = {"mariadb.service", "mysql.service", "mysqld.service"};
         char version[16], name[64], own[128];
 
-        for (size_t i = 0; resource_kind_is_semisync(copy->kind) && i < ARRAY_SIZE(mariadb); i++)
-                if (strcmp(unit, mariadb[i]) == 0)
-                        return true;
+        if (resource_kind_is_semisync(copy->kind))
+                return TEXT_IS_ONE_OF(unit, "mariadb.service", "mysql.service", "mysqld.service");
         if (copy->kind != RESOURCE_POSTGRESQL)
                 return false;
         if (sscanf(config_replicated_path(copy), "/var/lib/postgresql/%15[^/]/%63[^/]", version, name) == 2) {

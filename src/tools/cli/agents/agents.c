@@ -387,17 +387,6 @@ static void check_parameter(struct ocf_check_context *check, const char *setting
                          r->ocf.agent);
 }
 
-/* Returns the value of an agent parameter, or NULL if the parameter is not set. */
-static const char *get_parameter_value(const struct config_resource *r, const char *name)
-{
-        size_t n = strlen(name);
-
-        for (char **e = r->ocf.parameters; e && *e; e++)
-                if (strncmp(*e, name, n) == 0 && (*e)[n] == '=')
-                        return *e + n + 1;
-        return NULL;
-}
-
 static void check_required_parameters(struct ocf_check_context *check)
 {
         const struct config_resource *r = check->resource;
@@ -408,7 +397,7 @@ static void check_required_parameters(struct ocf_check_context *check)
         {
                 const char *name = json_get_string(p, "name");
                 if (!json_get_bool(p, "required") || json_get_string(p, "default")[0] ||
-                    get_parameter_value(r, name))
+                    config_pair_value(r->ocf.parameters, name))
                         continue;
                 check->valid = false;
                 print_diagnostic(
@@ -445,8 +434,9 @@ static void warn_if_unique_values_collide(const struct ocf_check_context *check,
 
         json_array_foreach(json_object_get(check->meta, "parameters"), i, p)
         {
-                const char *name = json_get_string(p, "name"), *own = get_parameter_value(r, name),
-                           *other_value = get_parameter_value(other, name);
+                const char *name = json_get_string(p, "name"),
+                           *own = config_pair_value(r->ocf.parameters, name),
+                           *other_value = config_pair_value(other->ocf.parameters, name);
                 if (own && other_value && json_get_bool(p, "unique") && strcmp(own, other_value) == 0)
                         print_diagnostic(
                                 check, r->place,

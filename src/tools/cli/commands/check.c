@@ -149,18 +149,16 @@ static void warn_if_host_not_node(const struct config *c)
 const char *cli_failover_condition_text(const struct config *c, const struct config_group *g,
                                         bool *ret_by_hand)
 {
-        bool all_fenced = true, weak = config_risks_split_brain(c);
+        bool weak = config_risks_split_brain(c);
 
         *ret_by_hand = false;
-        for (size_t i = 0; i < g->node_count; i++)
-                all_fenced &= config_can_fence(c, g->node[i]);
         if (g->policy.accept_split && weak)
                 return "the group fails over immediately, and can run on both sides of a network "
                        "partition (split brain)";
         if (config_disks_fence_old_owner(c, g))
                 return "the group fails over immediately, and a disk reservation blocks writes from the "
                        "failed node";
-        if (all_fenced)
+        if (config_can_fence_group(c, g))
                 return "the group fails over after the node has been fenced";
         if (c->watchdog.present && !weak)
                 return "the group fails over after the watchdog has reset the node";
