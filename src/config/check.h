@@ -199,7 +199,7 @@ struct check_interface {
 struct config_check {
         enum check_type type;
         char name[NAME_SIZE]; /* Unique within the enclosing section; defaults to the type's name. */
-        uint32_t id;          /* Set for the checks of groups and nodes; see build/check_ids.h. */
+        uint32_t id;          /* Set for the checks of groups and nodes; see build/build.h. */
         struct config_location place;
         span interval;
         /* Used instead of `interval` while the latest result disagrees with the check's up or down state. */

@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "cluster/timing/delay_stats.h"
 #include "config/build/build.h"
-#include "config/build/check_ids.h"
 #include "config/output/digest.h"
 #include "config/output/print_internal.h"
 #include "config/parser/argv.h"

@@ -69,3 +69,11 @@ int config_replication_port(const struct config_resource *r)
 {
         return r->kind == RESOURCE_DRBD ? r->drbd.port : config_as_database(r)->port;
 }
+
+bool config_mount_point(const struct config_resource *r, char point[static RESOURCE_PATH_SIZE])
+{
+        point[0] = '\0';
+        if (resource_type_of(r)->mount_point)
+                resource_type_of(r)->mount_point(r, point);
+        return point[0] != '\0';
+}

@@ -142,3 +142,6 @@ const struct config_bgp *config_resource_bgp(const struct config_resource *r);
 const char *config_replicated_path(const struct config_resource *r);
 /* Returns the `port` setting of a database or DRBD resource, or 0. */
 int config_replication_port(const struct config_resource *r);
+/* Stores the resource's mount point in `point`. Returns false if the resource is not known to mount
+ * anything. */
+bool config_mount_point(const struct config_resource *r, char point[static RESOURCE_PATH_SIZE]);

@@ -78,7 +78,5 @@ void config_validate_mirrors(struct config_tree *t, const struct config *c);
  * guarantees, and warns if the guarantees are weaker than the user may expect. */
 void config_validate_replication(struct config_tree *t, const struct config *c);
 
-/* Validates the setting `runs-in`, which names the resource in which an OCF resource runs. */
-void config_validate_runs_in(struct config_tree *t, const struct config *c);
 /* Returns true if the `runs-in` setting of `r` names `host`. */
 bool config_resource_runs_in(const struct config_resource *r, const struct config_resource *host);

@@ -11,7 +11,7 @@ if microhttpd.found() and gnutls.found() and crypt.found()
                        command: [cc.cmd_array(), '-c', '@INPUT0@', '-I' + meson.current_source_dir() / 'page', '-o', '@OUTPUT@'])
   helpers += {'haven-web': {
     'sources': [page, files('event_stream.c', 'health.c', 'ipc.c', 'lifecycle.c', 'main.c', 'metrics.c',
-                            'query_cache.c', 'routes.c', 'server.c', 'auth/accounts.c',
+                            'query_cache.c', 'routes.c', 'auth/accounts.c',
                             'auth/client.c', 'auth/secrets.c', 'auth/session.c')],
     'link_with': sandbox_lib,
     'dependencies': [base, jansson, libhaven_dep, microhttpd, gnutls, sodium, crypt],

@@ -5,7 +5,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
-#include "config/resource/mount_point.h"
+#include "config/resource_type.h"
 #include "config/strict.h"
 #include "config/validate/validate.h"
 
@@ -17,7 +17,7 @@
 /* Collects the mount points and data directories of all resources, and reports those that a mount would hide.
  * Called by config_validate_filesystems(). */
 
-#define PATH_TEXT_SIZE MOUNT_POINT_SIZE
+#define PATH_TEXT_SIZE RESOURCE_PATH_SIZE
 
 /* A directory that a resource mounts or keeps data in. */
 struct resource_path {

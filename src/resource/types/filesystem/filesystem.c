@@ -8,7 +8,7 @@
 #include "base/parse.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
-#include "config/resource/mount_point.h"
+#include "config/resource_type.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -66,7 +66,7 @@ static void add_previous_owner(struct variable_list *list, const struct program_
 static void add_other_groups_mount_points(struct variable_list *list, const struct program_resource *p)
 {
         const struct config *c = p->r.context->setup.config;
-        char point[MOUNT_POINT_SIZE];
+        char point[RESOURCE_PATH_SIZE];
 
         variable_list_add(list, "managed=");
         for (size_t g = 0; g < c->group_count; g++)
