@@ -338,6 +338,11 @@ void config_free(struct config *c)
         free(c);
 }
 
+void config_cleanup(struct config **c)
+{
+        config_free(*c);
+}
+
 bool config_fence_is_poison_pill(const struct config_fence *f)
 {
         return strcmp(f->agent, "disk") == 0;

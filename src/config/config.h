@@ -390,6 +390,9 @@ struct config *config_load_lenient(const char *path, config_error_fn *on_error, 
 /* Like config_load(), but parses a string. `name` is the file name used in errors. */
 struct config *config_parse(const char *text, const char *name, config_error_fn *on_error, void *user);
 void config_free(struct config *c);
+/* Frees a local variable's configuration at the end of its scope, like the attributes of base/cleanup.h. */
+#define auto_config __attribute__((cleanup(config_cleanup)))
+void config_cleanup(struct config **c);
 
 /* Writes the full configuration, including defaults. config_load() reads the output back to an equal
  * configuration, except that `timing_unset` is lost, because the timing values are always printed. */

@@ -58,18 +58,15 @@ char *admin_decode_base64(const json_t *value)
 
 json_t *admin_sanitize_text(const char *text)
 {
-        char *copy = config_xstrdup(text), *rest = copy, *clean = config_xcalloc(strlen(text) + 1, 1),
-             *end = clean;
+        auto_free char *copy = config_xstrdup(text), *clean = config_xcalloc(strlen(text) + 1, 1);
+        char *rest = copy, *end = clean;
 
         for (char *line; (line = strsep(&rest, "\n"));) {
                 end = stpcpy(end, text_sanitize(line));
                 if (rest && *rest)
                         *end++ = '\n';
         }
-        json_t *value = json_string(clean);
-        free(clean);
-        free(copy);
-        return value;
+        return json_string(clean);
 }
 
 void admin_print_error(const char *why)
@@ -92,10 +89,8 @@ void admin_print_json(const json_t *result)
  * so the message is checked too. */
 static bool is_unknown_command(const json_t *response)
 {
-        static const char prefix[] = "unknown command ";
-
         return json_has_string(response, "code", "unknown-command") ||
-               text_starts_with(json_get_string(response, "error"), prefix);
+               text_starts_with(json_get_string(response, "error"), "unknown command ");
 }
 
 json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE])

@@ -120,7 +120,7 @@ void admin_channel_send(struct channel *channel, const json_t *message)
 
 json_t *admin_channel_receive(struct channel *channel)
 {
-        char *text = NULL;
+        auto_free char *text = NULL;
         size_t size = 0, total = 0;
         FILE *to = memory_stream_open(&text, &size);
         uint8_t tag = TAG_FRAGMENT;
@@ -133,7 +133,5 @@ json_t *admin_channel_receive(struct channel *channel)
                 total += n > 0 ? fwrite(reader_get_bytes(&part, n), 1, n, to) : 0;
         }
         fclose(to);
-        json_t *message = tag == TAG_LAST_FRAGMENT ? json_loadb(text, size, 0, NULL) : NULL;
-        free(text);
-        return message;
+        return tag == TAG_LAST_FRAGMENT ? json_loadb(text, size, 0, NULL) : NULL;
 }

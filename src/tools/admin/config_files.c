@@ -46,13 +46,11 @@ static bool may_have_includes(const json_t *snapshot)
 
 bool admin_file_differs(const char *path, const json_t *file)
 {
-        char why[SOURCE_REASON_SIZE], *present = config_source_read_file(path, why),
-                                      *wanted = admin_decode_base64(json_object_get(file, "text"));
-        bool conflict = present ? strcmp(present, wanted) != 0 : access(path, F_OK) == 0;
+        char why[SOURCE_REASON_SIZE];
+        auto_free char *present = config_source_read_file(path, why);
+        auto_free char *wanted = admin_decode_base64(json_object_get(file, "text"));
 
-        free(present);
-        free(wanted);
-        return conflict;
+        return present ? strcmp(present, wanted) != 0 : access(path, F_OK) == 0;
 }
 
 /* Writes the new text of one configuration file to its temporary path. An existing file keeps its owner, and
@@ -137,11 +135,9 @@ static void remove_obsolete_files(const char *main, const json_t *snapshot, cons
 static bool parses_to_same_config(const char *main, const json_t *snapshot)
 {
         auto_free char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
-        struct config *c = config_parse(text, main, NULL, NULL);
-        bool same = c && snapshot_matches_config(snapshot, c);
+        auto_config struct config *c = config_parse(text, main, NULL, NULL);
 
-        config_free(c);
-        return same;
+        return c && snapshot_matches_config(snapshot, c);
 }
 
 bool admin_files_install_staged(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "tools/admin/config_files.h"
 
@@ -137,38 +138,36 @@ static void add_warnings(char *output, const char *path, json_t *notes)
 static json_t *check_candidate_config(const struct daemon_options *o, const char *path, bool confirm,
                                       json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *response = admin_daemon_request(o->run_dir,
-                                                json_pack("{s:s, s:s, s:s*}", "command", "admin", "operation",
-                                                          "check", "for", confirm ? "1s" : NULL),
-                                                why);
-        json_t *check = json_incref(json_object_get(response, "check"));
+        json_auto_t *response =
+                admin_daemon_request(o->run_dir,
+                                     json_pack("{s:s, s:s, s:s*}", "command", "admin", "operation", "check",
+                                               "for", confirm ? "1s" : NULL),
+                                     why);
+        json_t *check = json_object_get(response, "check");
         bool good = false;
 
-        json_decref(response);
         if (!check)
                 return NULL;
         auto_free char *output = admin_run_haven_cli(
                 o->run_dir, (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
-        if (good) {
+        if (good)
                 add_warnings(output, path, notes);
-        } else {
+        else
                 admin_fail(why, "%s", output);
-                json_decref(check);
-        }
-        return good ? check : NULL;
+        return good ? json_incref(check) : NULL;
 }
 
 json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
                               json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        char path[2 * PATH_SIZE],
-                *flat = admin_decode_base64(json_object_get(version_snapshot_to_install(version), "flat"));
+        const char *path = PATH_FORMAT("%s/%s", o->run_dir, PATH_CANDIDATE_CONFIG);
+        auto_free char *flat =
+                admin_decode_base64(json_object_get(version_snapshot_to_install(version), "flat"));
         json_t *check = NULL;
         struct local_config_files local;
         int error;
 
         inspect_local_files(o, version, &local);
-        text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_CANDIDATE_CONFIG);
         if (local.origin == ORIGIN_EDITED && !force)
                 admin_fail(
                         why,
@@ -184,7 +183,6 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
                         notes, json_sprintf("--force overrides the local edit of %s", local.edited_path));
         unlink(path);
         free_local_files(&local);
-        free(flat);
         return check;
 }
 
@@ -302,12 +300,11 @@ bool install_activate_version(const struct daemon_options *o, const json_t *vers
                               char why[static ADMIN_ERROR_SIZE])
 {
         char ignored[ADMIN_ERROR_SIZE];
-        json_t *response =
+        json_auto_t *response =
                 replace_files(o, version, notes, why) ? announce_and_reload(o, version, why) : NULL;
 
         if (!response)
                 return false;
-        json_decref(response);
         log_info("configuration version %lld, which %s applied on %s, %s",
                  (long long)json_get_integer(version, "number"), json_get_string(version, "user"),
                  json_get_string(version, "node"),
@@ -335,8 +332,8 @@ bool install_is_done(const struct daemon_options *o, const json_t *version)
  * configuration, and a reload cannot remove a group that is still running. */
 static void stop_added_groups(const struct daemon_options *o, const json_t *version)
 {
-        struct config *added = snapshot_parse_config(json_object_get(version, "next")),
-                      *kept = snapshot_parse_config(json_object_get(version, "previous"));
+        auto_config struct config *added = snapshot_parse_config(json_object_get(version, "next")),
+                                  *kept = snapshot_parse_config(json_object_get(version, "previous"));
         char ignored[ADMIN_ERROR_SIZE];
 
         for (size_t i = 0; added && kept && i < added->group_count; i++)
@@ -345,8 +342,6 @@ static void stop_added_groups(const struct daemon_options *o, const json_t *vers
                                 o->run_dir,
                                 json_pack("{s:s, s:s}", "command", "stop", "group", added->group[i].name),
                                 ignored));
-        config_free(added);
-        config_free(kept);
 }
 
 static void log_warnings(const json_t *notes)

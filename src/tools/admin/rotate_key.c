@@ -52,15 +52,14 @@ static bool replace_keys(const char *run_dir, const char *path, const struct key
         if (error)
                 return admin_fail(why, "cannot write %s: %s", path, strerror(-error));
         json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "reload"), why);
-        bool good = response != NULL;
-        if (!good)
+        if (!response)
                 (void)key_save(path, old);
-        return good;
+        return response != NULL;
 }
 
 bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static ADMIN_ERROR_SIZE])
 {
-        struct config *c = admin_load_running_config(run_dir, why);
+        auto_config struct config *c = admin_load_running_config(run_dir, why);
         struct keyring old = {0}, fresh = {0};
         bool good = c && key_load(c->key_path, &old, why) == 0 &&
                     (keyring_from_json(keys, &fresh) || admin_fail(why, "the received keys are malformed")) &&
@@ -68,7 +67,6 @@ bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static
 
         key_wipe(&old);
         key_wipe(&fresh);
-        config_free(c);
         return good;
 }
 

@@ -1,5 +1,6 @@
 /* The mode `serve` of haven-admin: answers the requests of one session. haven-core passes the accepted
  * connection as standard input. */
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -69,16 +70,13 @@ static json_t *handle_report_request(struct server *s, const json_t *request,
 
 static json_t *handle_lock_request(struct server *s, const json_t *request, char why[static ADMIN_ERROR_SIZE])
 {
-        struct config *running = admin_load_running_config(s->options->run_dir, why);
+        auto_config struct config *running = admin_load_running_config(s->options->run_dir, why);
 
         if (!running)
                 return NULL;
-        json_t *response =
-                json_pack("{s:b, s:s, s:o, s:o, s:o*}", "takes_files", true, "path", s->options->config,
-                          "running", snapshot_digest(running), "disk", snapshot_from_disk(s->options->config),
-                          "version", version_store_current(s->options));
-        config_free(running);
-        return response;
+        return json_pack("{s:b, s:s, s:o, s:o, s:o*}", "takes_files", true, "path", s->options->config,
+                         "running", snapshot_digest(running), "disk", snapshot_from_disk(s->options->config),
+                         "version", version_store_current(s->options));
 }
 
 static void discard_staged_version(struct server *s)
@@ -263,7 +261,6 @@ int admin_serve_main(const struct daemon_options *o)
         named_files_discard(s.pending_files);
         json_decref(s.pending_files);
         channel_close(channel);
-        if (s.lock_fd != -1)
-                close(s.lock_fd);
+        cleanup_close(&s.lock_fd);
         return 0;
 }

@@ -20,12 +20,11 @@ static bool is_node_online(const json_t *status, const char *name)
 struct admin_session *admin_session_new(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
         struct admin_session *s = config_xcalloc(1, sizeof(*s));
-        json_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
+        json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
 
         s->run_dir = run_dir;
         s->config = response ? admin_load_running_config(run_dir, why) : NULL;
         s->status = json_incref(json_object_get(response, "view"));
-        json_decref(response);
         s->self = s->config ? config_find_node(s->config, json_get_string(s->status, "self")) : -1;
         if (s->self < 0) {
                 if (s->config)

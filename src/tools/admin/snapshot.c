@@ -74,9 +74,10 @@ static void add_warnings(struct config *c, json_t *notes)
 
 json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *files = json_array(), *again = json_array(), *snapshot = NULL;
+        json_auto_t *files = json_array(), *again = json_array();
+        json_t *snapshot = NULL;
         ssize_t total = read_config_files(path, files);
-        struct config *c =
+        auto_config struct config *c =
                 total > CONFIG_FILES_TOTAL_SIZE_MAX ? NULL : config_load(path, config_error_to_stderr, NULL);
 
         if (total > CONFIG_FILES_TOTAL_SIZE_MAX)
@@ -92,9 +93,6 @@ json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[
                 snapshot = build_snapshot(c, json_incref(files));
         if (snapshot)
                 add_warnings(c, notes);
-        json_decref(files);
-        json_decref(again);
-        config_free(c);
         return snapshot;
 }
 
@@ -103,37 +101,32 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
 {
         auto_free char *old = admin_decode_base64(json_object_get(snapshot_find_file(disk, ""), "text")),
                        *text = remove_node_from_text(old, node, false);
-        struct config *c = config_parse(text, path, NULL, NULL);
-        json_t *snapshot = NULL;
+        auto_config struct config *c = config_parse(text, path, NULL, NULL);
 
         if (c && config_find_node(c, node) < 0) {
                 json_t *files = json_deep_copy(json_object_get(disk, "files"));
                 json_object_set_new(json_array_get(files, 0), "text", admin_encode_base64(text));
-                snapshot = build_snapshot(c, files);
-        } else {
-                /* The removal has failed. Repeat it without deleting emptied lines, so that the printed
-                 * errors have the line numbers of the original file. */
-                auto_free char *numbered = remove_node_from_text(old, node, true);
-                config_free(config_parse(numbered, path, config_error_to_stderr, NULL));
-                admin_fail(
-                        why,
-                        "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",
-                        node, c ? "its section is in an included file" : "that would cause the errors above");
+                return build_snapshot(c, files);
         }
-        config_free(c);
-        return snapshot;
+        /* The removal has failed. Repeat it without deleting emptied lines, so that the printed
+                 * errors have the line numbers of the original file. */
+        auto_free char *numbered = remove_node_from_text(old, node, true);
+        config_free(config_parse(numbered, path, config_error_to_stderr, NULL));
+        admin_fail(
+                why,
+                "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",
+                node, c ? "its section is in an included file" : "that would cause the errors above");
+        return NULL;
 }
 
 json_t *snapshot_from_disk(const char *path)
 {
         json_t *files = json_array();
         bool good;
-        struct config *c =
+        auto_config struct config *c =
                 read_config_files(path, files) < 0 ? NULL : config_load_lenient(path, NULL, NULL, &good);
-        json_t *snapshot = build_snapshot(c, files);
 
-        config_free(c);
-        return snapshot;
+        return build_snapshot(c, files);
 }
 
 json_t *snapshot_from_config(const struct config *c)

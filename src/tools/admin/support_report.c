@@ -48,7 +48,7 @@ static void add_masked_file(json_t *files, const char *name, const json_t *words
 
 json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
-        struct config *c = admin_load_running_config(run_dir, why);
+        auto_config struct config *c = admin_load_running_config(run_dir, why);
         char *text = NULL;
         size_t size;
 
@@ -70,7 +70,6 @@ json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ER
                 free(text);
         }
         json_decref(words);
-        config_free(c);
         return json_pack("{s:o}", "files", files);
 }
 

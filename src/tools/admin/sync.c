@@ -2,6 +2,7 @@
  * itself. This mode reverts an unconfirmed version when its deadline passes, installs the current version on
  * this node, and offers the version to the nodes that lack it. Exit status 0 means that all nodes have the
  * version; otherwise haven-core runs this mode again later. */
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "tools/admin/install.h"
@@ -29,7 +30,7 @@ static bool revert_version(const struct daemon_options *o, json_t *version, char
 static bool install_on_local_node(const struct daemon_options *o, json_t **ret_version)
 {
         char why[ADMIN_ERROR_SIZE];
-        int lock = version_store_lock(o, why);
+        auto_close int lock = version_store_lock(o, why);
 
         *ret_version = NULL;
         if (lock == -1)
@@ -37,10 +38,8 @@ static bool install_on_local_node(const struct daemon_options *o, json_t **ret_v
         json_t *version = *ret_version = version_store_current(o);
         bool expired = version_get_state(version) == VERSION_UNCONFIRMED &&
                        version_confirm_time_left(o, version).us == 0;
-        bool done = !version || ((!expired || revert_version(o, version, why)) &&
-                                 install_version_if_needed(o, version, why));
-        close(lock);
-        return done;
+        return !version ||
+               ((!expired || revert_version(o, version, why)) && install_version_if_needed(o, version, why));
 }
 
 static bool offer_version_to_node(const struct daemon_options *o, struct admin_session *s, int node,

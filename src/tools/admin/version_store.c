@@ -5,6 +5,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/json.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -94,10 +95,9 @@ static const char *version_store_path(const struct daemon_options *o, const char
 int version_store_lock(const struct daemon_options *o, char why[static ADMIN_ERROR_SIZE])
 {
         instant until = instant_add(instant_now(), LOCK_TIMEOUT);
-        char path[2 * PATH_SIZE];
+        const char *path = PATH_FORMAT("%s/%s", o->run_dir, PATH_APPLY_LOCK);
+        auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
-        text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_APPLY_LOCK);
-        int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         if (fd == -1) {
                 admin_fail(why, "cannot open %s: %s", path, strerror(errno));
                 return -1;
@@ -107,12 +107,11 @@ int version_store_lock(const struct daemon_options *o, char why[static ADMIN_ERR
                         admin_fail(
                                 why,
                                 "another command is changing the configuration; try again when it has finished");
-                        close(fd);
                         return -1;
                 }
                 usleep(20000);
         }
-        return fd;
+        return take_fd(&fd);
 }
 
 json_t *version_store_read(const struct daemon_options *o, const char *name)
@@ -208,12 +207,9 @@ json_t *version_store_find_snapshot(const struct daemon_options *o, json_int_t n
 
 json_t *version_store_current(const struct daemon_options *o)
 {
-        json_t *version = version_store_read(o, PATH_VERSION_CURRENT);
+        json_auto_t *version = version_store_read(o, PATH_VERSION_CURRENT);
 
-        if (version_is_valid(version))
-                return version;
-        json_decref(version);
-        return NULL;
+        return version_is_valid(version) ? json_incref(version) : NULL;
 }
 
 bool version_store_stage(const struct daemon_options *o, const json_t *version,

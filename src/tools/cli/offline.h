@@ -6,10 +6,6 @@
 #include "config/config.h"
 #include "tools/cli/cli.h"
 
-/* Frees a local variable's configuration at the end of its scope, like the attributes of base/cleanup.h. */
-#define auto_config __attribute__((cleanup(cli_cleanup_config)))
-void cli_cleanup_config(struct config **c);
-
 /* Returns the default configuration file: $HAVEN_CONFIG if it is set, and otherwise CLI_DEFAULT_CONFIG. */
 const char *cli_default_config_path(void);
 /* Loads the file that the first argument names, or the default file. The caller frees the result with

@@ -30,9 +30,9 @@
 /* Returns the differences between two snapshots as the keys of an object. */
 static json_t *list_differences(const json_t *from, const json_t *to)
 {
-        struct config *a = snapshot_parse_config(from), *b = snapshot_parse_config(to);
+        auto_config struct config *a = snapshot_parse_config(from), *b = snapshot_parse_config(to);
         json_t *set = json_object();
-        char *text = NULL;
+        auto_free char *text = NULL;
         size_t size;
         FILE *stream = memory_stream_open(&text, &size);
 
@@ -42,9 +42,6 @@ static json_t *list_differences(const json_t *from, const json_t *to)
         for (char *line, *rest = text; (line = strsep(&rest, "\n"));)
                 if (line[0])
                         json_object_set_new(set, line, json_true());
-        free(text);
-        config_free(a);
-        config_free(b);
         return set;
 }
 
@@ -450,11 +447,10 @@ static bool send_files_request(struct apply_transaction *apply, json_t *request,
         bool good = true;
 
         for (int i = 0; good && i < apply->session->count; i++) {
-                const json_t *response =
-                        takes_files(apply, i)
-                                ? admin_session_request(apply->session, i, json_incref(request), why)
-                                : NULL;
-                good = response || !takes_files(apply, i);
+                if (!takes_files(apply, i))
+                        continue;
+                const json_t *response = admin_session_request(apply->session, i, json_incref(request), why);
+                good = response != NULL;
                 add_node_notes(apply, i, response);
         }
         json_decref(request);
@@ -537,13 +533,12 @@ static bool prepare_on_all_nodes(struct apply_transaction *apply, char why[stati
                                   (long long)json_get_integer(apply->current_version, "number"));
         if (removed[0] && config_find_node(apply->session->config, removed) < 0)
                 return true;
-        json_t *next = build_new_config_snapshot(apply, why);
+        json_auto_t *next = build_new_config_snapshot(apply, why);
         if (!next)
                 return false;
         if (!is_snapshot_in_effect(apply, next))
                 apply->version = build_new_config_version(apply, json_incref(next));
         apply->fresh = snapshot_parse_config(next);
-        json_decref(next);
         if (!apply->fresh)
                 return admin_fail(why, "this release cannot read that configuration");
         apply->changes_arbiter = apply->fresh->arbiter_digest != apply->session->config->arbiter_digest;
@@ -631,13 +626,12 @@ static bool verify_or_revert(struct apply_transaction *apply, const char *run_di
         if ((!apply->changes_arbiter || admin_verify_arbiter(run_dir, apply->fresh, why)) &&
             admin_verify_groups(run_dir, apply->fresh, &apply->watch, why))
                 return true;
-        struct config *old = snapshot_parse_config(json_object_get(apply->version, "previous"));
+        auto_config struct config *old = snapshot_parse_config(json_object_get(apply->version, "previous"));
         bool reverted = old ? revert_version(apply, run_dir, old, undo)
                             : admin_fail(undo, "the previous version is unreadable");
         apply->watch.is_returning = true;
         bool is_back = reverted && (!apply->changes_arbiter || admin_verify_arbiter(run_dir, old, undo)) &&
                        admin_verify_groups(run_dir, old, &apply->watch, undo);
-        config_free(old);
         json_object_set_new(apply->result, "reverted", json_boolean(reverted));
         admin_append_failure_cause(run_dir, apply->committed_us, &apply->watch, why);
         if (is_back)

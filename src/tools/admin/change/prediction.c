@@ -57,13 +57,8 @@ static void add_obstacle(const struct prediction *p, const char *group, bool is_
 
 static bool runs_here(const struct prediction *p, const char *group)
 {
-        const json_t *groups = json_object_get(p->status, "groups");
-
-        for (size_t i = 0; i < json_array_size(groups); i++)
-                if (strcmp(json_get_string(json_array_get(groups, i), "name"), group) == 0)
-                        return text_has_word(json_get_string(json_array_get(groups, i), "running_on"),
-                                             p->fresh->node[p->self].name);
-        return false;
+        return text_has_word(json_get_string(view_json_find(p->status, "groups", group), "running_on"),
+                             p->fresh->node[p->self].name);
 }
 
 /* --- What has changed --- */
@@ -363,8 +358,8 @@ json_t *admin_find_start_obstacles(const struct daemon_options *o, const json_t 
         char why[ADMIN_ERROR_SIZE];
         json_auto_t *response =
                 admin_daemon_request(o->run_dir, json_pack("{s:s}", "command", "status"), why);
-        struct config *old = admin_load_running_config(o->run_dir, why),
-                      *fresh = snapshot_parse_config(fresh_snapshot);
+        auto_config struct config *old = admin_load_running_config(o->run_dir, why),
+                                  *fresh = snapshot_parse_config(fresh_snapshot);
         struct prediction p = {.old = old,
                                .fresh = fresh,
                                .self = fresh ? config_find_node(fresh, o->node) : -1,
@@ -378,8 +373,6 @@ json_t *admin_find_start_obstacles(const struct daemon_options *o, const json_t 
                 secret_register_for_redaction(fresh);
                 examine_groups(&p);
         }
-        config_free(old);
-        config_free(fresh);
         return p.obstacles;
 }
 

@@ -4,6 +4,7 @@
 #include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 
@@ -25,13 +26,12 @@ struct view *admin_fetch_status(const char *run_dir, char why[static ADMIN_ERROR
         json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
         struct view *v = config_xcalloc(1, sizeof(*v));
 
-        if (!response || view_from_json(json_object_get(response, "view"), v) != 0) {
-                if (response)
-                        admin_fail(why, "havend has sent an invalid status");
-                free(v);
-                v = NULL;
-        }
-        return v;
+        if (response && view_from_json(json_object_get(response, "view"), v) == 0)
+                return v;
+        if (response)
+                admin_fail(why, "havend has sent an invalid status");
+        free(v);
+        return NULL;
 }
 
 void admin_watch_serving_groups(const struct view *status, struct service_watch *ret_watch)
@@ -84,7 +84,7 @@ bool admin_verify_groups(const char *run_dir, const struct config *c, const stru
         span settle = SETTLE_TIME;
 
         for (; watch->count > 0; usleep(POLL_INTERVAL_US)) {
-                struct view *v =
+                auto_free struct view *v =
                         admin_fetch_status(run_dir, why); /* haven-core restarts after some changes. */
                 enum service_state now =
                         v && v->quorum_held ? service_watch_evaluate(watch, v, why) : SERVICE_PENDING;
@@ -100,7 +100,6 @@ bool admin_verify_groups(const char *run_dir, const struct config *c, const stru
                         clear_failed_groups(run_dir, watch, v);
                         since = instant_now();
                 }
-                free(v);
                 if (state == SERVICE_VERIFIED && lasted.us >= settle.us)
                         return true;
                 if (state == SERVICE_FAILED || (stalled && !watch->is_returning) ||
@@ -243,9 +242,8 @@ static void wait_for_stable_group_states(const char *run_dir, json_t *added, spa
                         json_t *entry = json_array_get(added, i);
                         update_group_state(entry, json_object_get(response, "view"), why);
                         all_started &= json_has_string(entry, "state", "started");
-                        if (json_has_string(entry, "state", "starting") ||
-                            json_has_string(entry, "state", "stopping") ||
-                            json_has_string(entry, "state", "unknown"))
+                        if (TEXT_IS_ONE_OF(json_get_string(entry, "state"), "starting", "stopping",
+                                           "unknown"))
                                 settled = instant_add(now, GROUP_STATE_SETTLE_TIME);
                 }
                 if (all_started || instant_reached(now, settled) || instant_reached(now, end))
@@ -263,8 +261,7 @@ bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
                 json_t *entry = json_array_get(added, i);
                 const char *name = json_get_string(entry, "group");
 
-                if (json_has_string(entry, "state", "failed") || json_has_string(entry, "state", "blocked") ||
-                    json_has_string(entry, "state", "unknown"))
+                if (TEXT_IS_ONE_OF(json_get_string(entry, "state"), "failed", "blocked", "unknown"))
                         admin_fail(why, "%sgroup %s has not started; see 'haven explain %s'\n", why, name,
                                    name);
                 else if (json_has_string(entry, "state", "stopped") && json_get_string(entry, "error")[0])

@@ -104,11 +104,6 @@ struct config *cli_load_config_file(const char *path)
         return config_load(path ? path : cli_default_config_path(), config_error_to_stderr, NULL);
 }
 
-void cli_cleanup_config(struct config **c)
-{
-        config_free(*c);
-}
-
 struct config *cli_load_config(const struct arguments *a)
 {
         return cli_load_config_file(a->count ? a->positional[0] : NULL);
