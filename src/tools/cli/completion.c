@@ -6,6 +6,7 @@
 #include "api/view_json.h"
 #include "base/json.h"
 #include "base/parse.h"
+#include "config/parser/argv.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,14 +21,11 @@ static void print_completion_if_matching(const char *candidate, const char *star
  * selects the array in havend's status. */
 static void print_group_or_node_completions(const char *socket, const char *key, const char *start, FILE *to)
 {
-        json_t *answer = cli_request_quietly(socket, "status"), *item;
-        size_t i;
+        json_auto_t *answer = cli_request_quietly(socket, "status");
+        const json_t *list = json_object_get(json_object_get(answer, "view"), key);
 
-        json_array_foreach(json_object_get(json_object_get(answer, "view"), key), i, item)
-        {
-                print_completion_if_matching(json_get_string(item, "name"), start, to);
-        }
-        json_decref(answer);
+        for (size_t i = 0; i < json_array_size(list); i++)
+                print_completion_if_matching(json_get_string(json_array_get(list, i), "name"), start, to);
 }
 
 /* Prints as shell completions the names of monitored services, which have the form WATCH, WATCH:SERVICE or
@@ -35,7 +33,8 @@ static void print_group_or_node_completions(const char *socket, const char *key,
  * colon. Hosts are offered as @HOST after the user types "@". */
 static void print_watched_service_completions(const char *socket, const char *start, FILE *to)
 {
-        json_t *answer = cli_request_quietly(socket, "checks"), *item, *seen = json_object();
+        json_auto_t *answer = cli_request_quietly(socket, "checks"), *seen = json_object();
+        const json_t *item;
         size_t i;
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "watched"), i, item)
@@ -58,28 +57,23 @@ static void print_watched_service_completions(const char *socket, const char *st
                         json_object_set_new(seen, name[k], json_true());
                 }
         }
-        json_decref(seen);
-        json_decref(answer);
 }
 
 /* Prints the shell completions for `haven enable`: the monitored services and hosts whose alerts are
  * suppressed by `haven ack`, `haven silence` or `haven disable`. */
 static void print_silenced_service_completions(const char *socket, const char *start, FILE *to)
 {
-        json_t *answer = cli_request_quietly(socket, "checks"), *item;
-        size_t i;
+        json_auto_t *answer = cli_request_quietly(socket, "checks");
+        const json_t *list = json_object_get(json_object_get(answer, "checks"), "marks");
 
-        json_array_foreach(json_object_get(json_object_get(answer, "checks"), "marks"), i, item)
-        {
-                print_completion_if_matching(json_get_string(item, "about"), start, to);
-        }
-        json_decref(answer);
+        for (size_t i = 0; i < json_array_size(list); i++)
+                print_completion_if_matching(json_get_string(json_array_get(list, i), "about"), start, to);
 }
 
 static void print_real_server_completions(const char *socket, const char *start, FILE *to)
 {
-        json_t *answer = cli_request_quietly(socket, "lvs"), *director, *service, *server,
-               *seen = json_object();
+        json_auto_t *answer = cli_request_quietly(socket, "lvs"), *seen = json_object();
+        const json_t *director, *service, *server;
         size_t i, k, n;
 
         json_array_foreach(json_object_get(json_object_get(answer, "lvs"), "directors"), i, director)
@@ -96,8 +90,6 @@ static void print_real_server_completions(const char *socket, const char *start,
                         }
                 }
         }
-        json_decref(seen);
-        json_decref(answer);
 }
 
 /* Prints the possible completions of positional argument `n`, as derived from the command's usage string. For
@@ -133,7 +125,7 @@ static void print_argument_completions(const struct command *c, const char *sock
                 char **installed = agents_list_installed();
                 for (char **name = installed; *name; name++)
                         print_completion_if_matching(*name, start, to);
-                agents_free_list(installed);
+                argv_free(installed);
         } else if (strcmp(word, "COMMAND") == 0) {
                 for (const struct command *k = cli_commands; k->name; k++)
                         print_completion_if_matching(k->name, start, to);

@@ -145,16 +145,20 @@ enum cli_status cli_report_connection_error(int error, int timeout_s)
                 strerror(-error));
 }
 
-json_t *cli_request_quietly(const char *socket, const char *command)
+json_t *cli_send_quietly(const char *socket, const char *key, const char *value, int timeout_s)
 {
         struct control_connection c;
 
         if (cli_connection_open(&c, socket, true) != CLI_OK)
                 return NULL;
-        json_t *answer =
-                connection_request(&c, json_pack("{s:s}", "command", command), CLI_QUIET_REQUEST_TIMEOUT_S);
+        json_t *answer = connection_request(&c, json_pack("{s:s}", key, value), timeout_s);
         connection_close(&c);
         return answer;
+}
+
+json_t *cli_request_quietly(const char *socket, const char *command)
+{
+        return cli_send_quietly(socket, "command", command, CLI_QUIET_REQUEST_TIMEOUT_S);
 }
 
 bool cli_daemon_version_differs(const json_t *answer, char text[static VERSION_MESSAGE_SIZE])
@@ -205,7 +209,7 @@ static bool is_read_only_request(const json_t *request)
 enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
 {
         struct control_connection c;
-        json_t *answer = NULL;
+        json_auto_t *answer = NULL;
 
         *ret_answer = NULL;
         if (!request)
@@ -234,13 +238,10 @@ enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, 
                         socket);
         if (!answer)
                 return cli_report_connection_error(error, timeout_s);
-        if (json_get_bool(answer, "ok")) {
-                *ret_answer = answer;
-                return CLI_OK;
-        }
-        status = cli_report_refusal(answer);
-        json_decref(answer);
-        return status;
+        if (!json_get_bool(answer, "ok"))
+                return cli_report_refusal(answer);
+        *ret_answer = json_incref(answer);
+        return CLI_OK;
 }
 
 enum cli_status cli_query(const char *socket, const char *name, json_t **ret_answer)

@@ -36,6 +36,8 @@ struct view *cli_decode_status(const json_t *answer);
 /* Sends a command without arguments, and returns the response as a new reference. Returns NULL, without a
  * message, if there is no response. */
 json_t *cli_request_quietly(const char *socket, const char *command);
+/* Like cli_request_quietly(), for any request that has one member. */
+json_t *cli_send_quietly(const char *socket, const char *key, const char *value, int timeout_s);
 
 /* Adds the member "force" to `request` if --force was given. Returns `request`, which may be NULL. */
 json_t *cli_add_force(const struct arguments *a, json_t *request);

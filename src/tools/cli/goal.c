@@ -276,12 +276,11 @@ enum goal_state goal_check_once(struct goal *goal, const char *socket, char text
 {
         json_auto_t *answer = cli_request_quietly(socket, "status");
         auto_free struct view *v = config_xcalloc(1, sizeof(*v));
-        enum goal_state state = GOAL_PENDING;
 
         text_copy(text, GOAL_TEXT_SIZE, "havend did not report the status");
         if (view_from_json(json_object_get(answer, "view"), v) == 0)
-                state = goal_evaluate(goal, v, text);
-        return state;
+                return goal_evaluate(goal, v, text);
+        return GOAL_PENDING;
 }
 
 static void set_goal_state(struct goal_waiter *w, enum goal_state state)

@@ -138,6 +138,8 @@ const struct ip *import_resolve_host(const struct import *im, const char *name);
 const char *import_netmask_to_prefix(struct import *im, const char *text);
 /* Returns this machine's address whose network contains `ip`, or NULL. */
 const struct machine_address *import_find_local_network(const struct import *im, const struct ip *ip);
+/* Returns this machine's entry for the address `ip`, or NULL. */
+const struct machine_address *import_find_local_address(const struct import *im, const struct ip *ip);
 
 /* Returns the label in an interface alias, such as "web" in "eth0:web", or "" if there is none. */
 const char *import_interface_label(const char *text);

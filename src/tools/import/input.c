@@ -177,6 +177,14 @@ const struct ip *import_resolve_host(const struct import *im, const char *name)
         return ip;
 }
 
+const struct machine_address *import_find_local_address(const struct import *im, const struct ip *ip)
+{
+        for (const struct machine_address *a = im->machine.address; a; a = a->next)
+                if (ip_equal(&a->ip, ip))
+                        return a;
+        return NULL;
+}
+
 const struct machine_address *import_find_local_network(const struct import *im, const struct ip *ip)
 {
         for (const struct machine_address *a = im->machine.address; a; a = a->next)

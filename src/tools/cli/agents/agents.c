@@ -10,6 +10,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "config/output/secret.h"
+#include "config/parser/argv.h"
 #include "config/schema/schema.h"
 #include "config/validate/validate.h"
 #include "state/paths.h"
@@ -36,43 +37,30 @@ static int compare_by_name(const void *a, const void *b)
  * are skipped, because some packages install a library next to their agents. */
 static void add_provider_agents(char ***list, size_t *count, const char *provider)
 {
-        struct dirent *e;
+        auto_closedir DIR *dir = opendir(PATH_FORMAT("%s/resource.d/%s", agent_root_directory(), provider));
         struct stat st;
 
-        DIR *dir = opendir(PATH_FORMAT("%s/resource.d/%s", agent_root_directory(), provider));
-        while (dir && (e = readdir(dir))) {
+        for (const struct dirent *e; dir && (e = readdir(dir));) {
                 if (e->d_name[0] == '.' || fstatat(dirfd(dir), e->d_name, &st, 0) == -1 ||
                     !S_ISREG(st.st_mode) || !(st.st_mode & S_IXUSR))
                         continue;
-                *list = realloc(*list, (*count + 2) * sizeof(**list));
-                if (!*list || asprintf(&(*list)[(*count)++], "%s:%s", provider, e->d_name) == -1)
-                        abort();
+                *list = config_xreallocarray(*list, *count + 2, sizeof(**list));
+                (*list)[(*count)++] = config_xasprintf("%s:%s", provider, e->d_name);
         }
-        if (dir)
-                closedir(dir);
 }
 
 char **agents_list_installed(void)
 {
-        char **list = calloc(1, sizeof(*list));
+        char **list = config_xcalloc(1, sizeof(*list));
         size_t count = 0;
 
         auto_closedir DIR *dir = opendir(PATH_FORMAT("%s/resource.d", agent_root_directory()));
         for (const struct dirent *e; (e = directory_next(dir));)
                 if (e->d_name[0] != '.')
                         add_provider_agents(&list, &count, e->d_name);
-        if (!list)
-                abort();
         list[count] = NULL;
         qsort(list, count, sizeof(*list), compare_by_name);
         return list;
-}
-
-void agents_free_list(char **list)
-{
-        for (char **l = list; *l; l++)
-                free(*l);
-        free(list);
 }
 
 const char *agents_find_similar(char *const *list, const char *agent)
@@ -95,10 +83,8 @@ json_t *agents_read_metadata(const char *agent, char why[static AGENTS_ERROR_SIZ
                                 .env = (char *[]){root, NULL},
                                 .limit = HELPER_TIMEOUT,
                                 .errors = true,
-                                .output = malloc(METADATA_SIZE_MAX),
+                                .output = config_xcalloc(METADATA_SIZE_MAX, 1),
                                 .size = METADATA_SIZE_MAX};
-        if (!run.output)
-                abort();
         error = error ? error : child_run(&run);
         if (error)
                 snprintf(why, AGENTS_ERROR_SIZE,
@@ -121,9 +107,8 @@ span agents_recommended_timeout(const json_t *meta, const char *action, span oth
 
         json_array_foreach(json_object_get(meta, "actions"), i, a)
         {
-                const char *name = json_string_value(json_object_get(a, "name"));
                 json_int_t ms = json_get_integer(a, "timeout");
-                if (name && strcmp(name, action) == 0 && ms > 0)
+                if (json_has_string(a, "name", action) && ms > 0)
                         return span_ms(ms);
         }
         return otherwise;
@@ -145,9 +130,7 @@ int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SI
                 abort();
         agent_path(c->resource->ocf.agent, path);
         int error = child_run(&run);
-        for (char *const *e = run.env; *e; e++)
-                free(*e);
-        free((void *)run.env);
+        argv_free((char **)run.env);
         if (error) {
                 snprintf(text, AGENT_TEXT_SIZE, "cannot run the agent: %s", strerror(-error));
                 return -1;
@@ -198,7 +181,7 @@ static bool validate_resource(const struct config *c, const struct config_group 
                         "");
                 return true;
         }
-        json_t *meta = agents_read_metadata(r->ocf.agent, why);
+        json_auto_t *meta = agents_read_metadata(r->ocf.agent, why);
         if (!meta) {
                 print_validation_result(c, r, "cannot validate the parameters: ", why);
                 return false;
@@ -210,7 +193,6 @@ static bool validate_resource(const struct config *c, const struct config_group 
                                                                   meta, VALIDATE_ACTION, DEFAULT_TIMEOUT),
                                                           .node = node},
                                      text);
-        json_decref(meta);
         if (code == AGENT_SUCCESS) {
                 printf("ocf %s: agent %s accepts the parameters on this machine\n", r->name, r->ocf.agent);
                 return true;
@@ -485,14 +467,14 @@ static void report_missing_agent(const struct ocf_check_context *check, const ch
                         "ocf %s: agent %s is not installed on this machine, so its parameters were not "
                         "checked; install the agent as %s, or correct the 'agent' setting",
                         r->name, r->ocf.agent, agent_path(r->ocf.agent, path));
-        agents_free_list(installed);
+        argv_free(installed);
 }
 
 static bool check_ocf_resource(const struct config *c, const struct config_group *group,
                                const struct config_resource *r)
 {
         char why[AGENTS_ERROR_SIZE];
-        json_t *meta = agents_read_metadata(r->ocf.agent, why);
+        json_auto_t *meta = agents_read_metadata(r->ocf.agent, why);
         struct ocf_check_context check = {
                 .config = c, .group = group, .resource = r, .meta = meta, .valid = true};
 
@@ -507,7 +489,6 @@ static bool check_ocf_resource(const struct config *c, const struct config_group
         warn_if_timeout_short(&check, "stop-timeout", r->stop_timeout, "stop");
         warn_if_timeout_short(&check, "monitor-timeout", r->status_timeout, "monitor");
         check_unique_parameters(&check);
-        json_decref(meta);
         return check.valid;
 }
 

@@ -11,9 +11,8 @@
 #define AGENTS_ERROR_SIZE 512
 
 /* Returns the sorted, NULL-terminated list of the agents installed on this machine, with names such as
- * "heartbeat:IPaddr2". The caller frees the list with agents_free_list(). */
+ * "heartbeat:IPaddr2". The caller frees the list with argv_free(). */
 char **agents_list_installed(void);
-void agents_free_list(char **list);
 /* Returns the entry of `list` whose spelling is closest to `agent`, which may be an exact match, or NULL if
  * no entry is similar. */
 const char *agents_find_similar(char *const *list, const char *agent);

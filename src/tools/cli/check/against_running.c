@@ -36,15 +36,6 @@ __attribute__((format(printf, 3, 4))) static void report_difference(struct runni
         c->differences++;
 }
 
-static const struct machine_address *find_local_address(const struct running_state_comparison *c,
-                                                        const struct ip *ip)
-{
-        for (const struct machine_address *a = c->machine.machine.address; a; a = a->next)
-                if (ip_equal(&a->ip, ip))
-                        return a;
-        return NULL;
-}
-
 /* Reports a difference if the virtual IP `r` is assigned on this machine (`here`) with another prefix length
  * or interface than the configuration specifies. */
 static void compare_vip_prefix_and_device(struct running_state_comparison *c, const struct config_group *g,
@@ -75,7 +66,7 @@ static bool compare_vips_with_machine(struct running_state_comparison *c, const 
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_ADDRESS)
                         continue;
-                const struct machine_address *here = find_local_address(c, &r->address.ip);
+                const struct machine_address *here = import_find_local_address(&c->machine, &r->address.ip);
                 ++*ret_count;
                 if (here)
                         compare_vip_prefix_and_device(c, g, r, here);

@@ -6,6 +6,7 @@
 #include "base/child/environment.h"
 #include "base/child/run.h"
 #include "base/file.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/resource_type.h"
 #include "resource/database/mariadb/table_scan.h"
@@ -18,7 +19,6 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 /* --- Server settings --- */
@@ -58,11 +58,11 @@ static int run_haven_data_check(const struct data_settings *s, const char *engin
 
         if (r != 0)
                 return r;
-        run->input = memfd_create("settings", MFD_CLOEXEC);
-        if (run->input == -1)
-                return -errno;
+        run->input = memory_file_create("settings", text, n);
+        if (run->input < 0)
+                return run->input;
         run->argv = argv;
-        r = pwrite(run->input, text, n, 0) == (ssize_t)n ? child_run(run) : -EIO;
+        r = child_run(run);
         run->argv = NULL;
         close(run->input);
         return r;

@@ -190,8 +190,7 @@ static void cli_check_ping_targets(const struct config *c, int self)
                                 "take over, so check the address, the route and the firewalls\n",
                                 ip_format(&c->arbiter.target[i], text));
         for (int i = 0; i < 2; i++)
-                if (test.socket[i].fd >= 0)
-                        close(test.socket[i].fd);
+                cleanup_close(&test.socket[i].fd);
 }
 
 /* --- Mirrored directories --- */

@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/output/secret.h"
+#include "config/parser/argv.h"
 #include "config/resource/ocf.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/json_result.h"
@@ -108,28 +109,23 @@ static enum cli_status run_test_steps(struct agent_test *t)
 
 /* --- preconditions of the test --- */
 
-/* Returns the name of a group in the running cluster that contains the resource and is not stopped, or NULL.
- * The caller frees the name. */
-static char *find_group_using_resource(const struct arguments *a, const char *name)
+/* Returns the name of a group in the status that contains the resource and is not stopped, or NULL. */
+static const char *find_group_using_resource(const json_t *status, const char *name)
 {
-        json_t *answer = cli_request_quietly(a->socket, "status"), *group, *resource;
-        char *found = NULL;
+        const json_t *group, *resource;
         size_t g, i;
 
-        json_array_foreach(json_object_get(json_object_get(answer, "view"), "groups"), g, group)
+        json_array_foreach(json_object_get(json_object_get(status, "view"), "groups"), g, group)
         {
-                const char *state = json_string_value(json_object_get(group, "state"));
                 json_array_foreach(json_object_get(group, "resources"), i, resource)
                 {
-                        const char *own = json_string_value(json_object_get(resource, "name"));
-                        const char *kind = json_string_value(json_object_get(resource, "kind"));
-                        if (!found && own && kind && state && strcmp(kind, "ocf") == 0 &&
-                            strcmp(own, name) == 0 && strcmp(state, "stopped") != 0)
-                                found = strdup(json_string_value(json_object_get(group, "name")));
+                        if (json_has_string(resource, "kind", "ocf") &&
+                            json_has_string(resource, "name", name) &&
+                            !json_has_string(group, "state", "stopped"))
+                                return json_get_string(group, "name");
                 }
         }
-        json_decref(answer);
-        return found;
+        return NULL;
 }
 
 /* Returns true if the test may proceed. If the resource manages data, asks the user for confirmation first,
@@ -157,32 +153,23 @@ static bool confirm_test(const struct arguments *a, const struct config_resource
 static enum cli_status test_resource(const struct arguments *a, const struct config_resource *r)
 {
         char why[AGENTS_ERROR_SIZE], host[HOST_NAME_MAX + 1] = "";
-        char *group = find_group_using_resource(a, r->name);
-        enum cli_status status = CLI_FAILED;
+        json_auto_t *status = cli_request_quietly(a->socket, "status");
+        const char *group = find_group_using_resource(status, r->name);
 
-        if (group) {
-                cli_fail("the resource is in use in group %s; run 'haven stop %s' first", group, group);
-                free(group);
-                return status;
-        }
+        if (group)
+                return cli_fail("the resource is in use in group %s; run 'haven stop %s' first", group,
+                                group);
         if (geteuid() != 0)
                 return cli_fail("only root can test an agent; try again with sudo");
         if (!confirm_test(a, r))
                 return CLI_FAILED;
         gethostname(host, sizeof(host) - 1);
-        struct agent_test *t = calloc(1, sizeof(*t));
-        if (!t)
-                abort();
-        t->resource = r;
-        t->node = host;
         agent_create_temp_directory();
         json_auto_t *meta = agents_read_metadata(r->ocf.agent, why);
-        t->meta = meta;
-        if (meta)
-                cli_result_mark_changed();
-        status = meta ? run_test_steps(t) : cli_fail("%s", why);
-        free(t);
-        return status;
+        if (!meta)
+                return cli_fail("%s", why);
+        cli_result_mark_changed();
+        return run_test_steps(&(struct agent_test){.resource = r, .meta = meta, .node = host});
 }
 
 /* Starts and stops a resource on this machine, to test whether its agent follows the OCF rules. `what` is
@@ -195,8 +182,8 @@ static enum cli_status agents_test_resource(const struct arguments *a, const cha
         if (is_section && !text_starts_with(what + strspn(what, " \t\r\n"), "ocf"))
                 return cli_fail("'%s' is not an ocf section; write 'ocf NAME { agent = PROVIDER:TYPE }'",
                                 what);
-        struct config *c = is_section ? cli_parse_trial_group("", what) : cli_load_config_file(path);
-        enum cli_status status = CLI_FAILED;
+        auto_config struct config *c =
+                is_section ? cli_parse_trial_group("", what) : cli_load_config_file(path);
         const struct config_resource *found = NULL;
 
         if (!c)
@@ -208,14 +195,11 @@ static enum cli_status agents_test_resource(const struct arguments *a, const cha
                         if (r->kind == RESOURCE_OCF && (is_section || strcmp(r->name, what) == 0))
                                 found = r;
                 }
-        if (found && agents_check_resource(c, found))
-                status = test_resource(a, found);
-        else if (!found)
-                cli_fail(
-                        "ocf %s not found in %s; give the name of an ocf section of the configuration, or a whole section such as 'ocf NAME { agent = PROVIDER:TYPE }'",
-                        is_section ? "section" : what, is_section ? "--try" : c->path);
-        config_free(c);
-        return status;
+        if (found)
+                return agents_check_resource(c, found) ? test_resource(a, found) : CLI_FAILED;
+        return cli_fail(
+                "ocf %s not found in %s; give the name of an ocf section of the configuration, or a whole section such as 'ocf NAME { agent = PROVIDER:TYPE }'",
+                is_section ? "section" : what, is_section ? "--try" : c->path);
 }
 
 /* --- Listing and describing agents --- */
@@ -332,7 +316,7 @@ static enum cli_status report_missing_agent(const char *agent, char *why)
                 cli_fail("agent %s is not installed on this machine; did you mean %s?", agent, suggestion);
         else
                 cli_fail("%s", text_sanitize(why));
-        agents_free_list(installed);
+        argv_free(installed);
         return CLI_FAILED;
 }
 
@@ -379,7 +363,7 @@ static enum cli_status list_agents(bool as_json)
                 status = cli_fail("no agents found in %s/resource.d; install the package resource-agents",
                                   agent_root_directory());
         }
-        agents_free_list(installed);
+        argv_free(installed);
         return status;
 }
 

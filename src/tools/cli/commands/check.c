@@ -5,6 +5,7 @@
 
 #include "base/child/run.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "cluster/timing/delay_stats.h"
@@ -465,12 +466,9 @@ static void print_watch_sections(const struct config *c)
  * has just parsed the same file, so the delay is estimated as 2/5 of the CPU time that it has used. */
 static void warn_if_reload_slow(const struct config *c)
 {
-        struct timespec used;
+        span holds = span_ms(clock_now_ms(CLOCK_PROCESS_CPUTIME_ID) * 2 / 5);
         char minimum[SPAN_TEXT_SIZE];
 
-        if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used) == -1)
-                return;
-        span holds = span_ms((used.tv_sec * 1000 + used.tv_nsec / 1000000) * 2 / 5);
         if (holds.us < NEGLIGIBLE_RELOAD_DELAY.us || 2 * holds.us < c->dead.us)
                 return;
         print_text_and_duration("reloading a configuration of this size delays heartbeats by about ", holds);

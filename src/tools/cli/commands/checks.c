@@ -73,7 +73,6 @@ static enum cli_status command_try_check(const char *text, bool as_json)
                 return CLI_FAILED;
         secret_register_for_redaction(c);
         struct config_check *check = &c->group[0].check[0];
-        enum cli_status status = CLI_FAILED;
         int error = cli_probe_once(check, &report);
         if (error == -EPIPE || error == -ECONNRESET)
                 cli_fail("haven-checker exited before the check had a result; run the command again");
@@ -86,41 +85,35 @@ static enum cli_status command_try_check(const char *text, bool as_json)
                          strerror(-error));
         else
                 print_probe_report(check, &report, as_json);
-        if (!error && reason_to_probe_status(report.outcome.reason) == PROBE_SUCCEEDED)
-                status = CLI_OK;
-        return status;
+        return !error && reason_to_probe_status(report.outcome.reason) == PROBE_SUCCEEDED ? CLI_OK
+                                                                                          : CLI_FAILED;
 }
 
 /* --- The command --- */
 
-static const char *format_json_duration(const json_t *object, const char *key,
-                                        char text[static SPAN_TEXT_SIZE])
+/* Prints `prefix` and the duration in the member `key`, unless the duration is negative. */
+static void print_duration(const char *prefix, const json_t *object, const char *key)
 {
         int64_t us = json_get_integer(object, key);
+        char text[DURATION_TEXT_SIZE];
 
-        text[0] = '\0';
-        return us < 0 ? text : duration_format(span_us(us), text);
+        if (us >= 0)
+                printf("%s%s", prefix, duration_format(span_us(us), text));
 }
 
 static void print_node_check(const json_t *c)
 {
-        char age[SPAN_TEXT_SIZE];
-
         print_text(stdout, "node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
                    json_get_string(c, "state"));
-        if (format_json_duration(c, "age_us", age)[0])
-                print_text(stdout, " for %s", age);
+        print_duration(" for ", c, "age_us");
         print_line_end(stdout, ": ", json_get_string(c, "text"));
 }
 
 static void print_watched_service(const json_t *w)
 {
-        char age[SPAN_TEXT_SIZE];
-
         print_text(stdout, "%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
                    json_get_string(w, "host"), json_get_string(w, "state"));
-        if (format_json_duration(w, "age_us", age)[0])
-                print_text(stdout, " for %s", age);
+        print_duration(" for ", w, "age_us");
         if (json_get_string(w, "quiet")[0])
                 print_text(stdout, " (%s)", json_get_string(w, "quiet"));
         print_line_end(stdout, ": ", json_get_string(w, "text"));
@@ -128,12 +121,9 @@ static void print_watched_service(const json_t *w)
 
 static void print_alert_suppression(const json_t *m)
 {
-        char left[SPAN_TEXT_SIZE];
-
         print_text(stdout, "%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
                    json_get_string(m, "who"));
-        if (format_json_duration(m, "left_us", left)[0])
-                print_text(stdout, ", expires in %s", left);
+        print_duration(", expires in ", m, "left_us");
         print_line_end(stdout, ": ", json_get_string(m, "text"));
 }
 

@@ -358,8 +358,7 @@ static int create_backing_file(const char *path, uint64_t bytes)
         auto_close int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
-        int error = posix_fallocate(fd, 0, (off_t)bytes);
-        return -error;
+        return -posix_fallocate(fd, 0, (off_t)bytes);
 }
 
 /* Returns true if the block device is mounted or otherwise in use by the system. In that case, opening it

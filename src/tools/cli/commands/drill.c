@@ -74,17 +74,16 @@ static void handle_connect_result(struct drill_client *c, int error)
  * succeeded or failed. */
 static int start_connect(struct drill_client *c)
 {
-        int fd = socket(c->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        auto_close int fd = socket(c->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -1;
         int error = connect(fd, (const struct sockaddr *)&c->address, c->size) == 0 ? 0 : errno;
         if (error == EINPROGRESS)
-                return fd;
+                return take_fd(&fd);
         /* connect() has finished at once, which means that this machine itself accepted or refused the
          * connection. */
         handle_connect_result(c, error);
-        close(fd);
         return -1;
 }
 
@@ -118,8 +117,7 @@ static void *client_thread_main(void *user)
                 asked[i] = (struct pollfd){.fd = -1, .events = POLLOUT};
         while (!is_stop_requested(c)) {
                 instant due = instant_add(instant_now(), span_ms(CONNECT_INTERVAL_MS));
-                if (asked[next].fd != -1)
-                        close(asked[next].fd);
+                cleanup_close(&asked[next].fd);
                 asked[next].fd = start_connect(c);
                 next = (next + 1) % PENDING_CONNECTS_MAX;
                 for (instant now = instant_now(); instant_before(now, due); now = instant_now()) {
@@ -128,14 +126,12 @@ static void *client_thread_main(void *user)
                                 if (asked[i].fd == -1 || !asked[i].revents)
                                         continue;
                                 finish_connect(c, asked[i].fd);
-                                close(asked[i].fd);
-                                asked[i].fd = -1;
+                                cleanup_close(&asked[i].fd);
                         }
                 }
         }
         for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
-                if (asked[i].fd != -1)
-                        close(asked[i].fd);
+                cleanup_close(&asked[i].fd);
         return NULL;
 }
 

@@ -43,13 +43,12 @@ static enum cli_status fetch_fresh_ipvs_tables(const char *socket, const char *c
 
 enum cli_status command_lvs(const struct command *command, const struct arguments *a)
 {
-        const json_t *lvs;
-        json_t *answer;
+        json_auto_t *answer = NULL;
 
         enum cli_status status = fetch_fresh_ipvs_tables(a->socket, command->name, &answer);
         if (status != CLI_OK)
                 return status;
-        lvs = json_object_get(answer, "lvs");
+        const json_t *lvs = json_object_get(answer, "lvs");
         if (a->given[OPTION_JSON]) {
                 cli_print_json(lvs, JSON_INDENT(2) | JSON_ENCODE_ANY);
         } else {
@@ -57,7 +56,6 @@ enum cli_status command_lvs(const struct command *command, const struct argument
                 if (!lvs_has_directors(lvs))
                         puts("the configuration has no director section");
         }
-        json_decref(answer);
         return CLI_OK;
 }
 

@@ -21,10 +21,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* This and MIRROR_NODE_LOCAL can be passed in place of a node index, to address the mirror's current primary
- * or this node. */
+/* Passed in place of a node index, to address the mirror's current primary. */
 #define MIRROR_NODE_PRIMARY (-1)
-#define MIRROR_NODE_LOCAL   (-2)
 
 /* The state of one `haven mirror` subcommand while it processes one path in a mirrored directory. */
 struct cli_mirror_context {
@@ -79,7 +77,7 @@ static void set_request_target(const struct cli_mirror_context *run, int node, j
                 ip_format(ip, address);
         if (node >= 0)
                 json_object_set_new(request, "address", json_string(address));
-        else if (node == MIRROR_NODE_PRIMARY)
+        else
                 json_object_set_new(request, "primary", json_true());
         request_set_file_name(request, "path", run->path);
 }

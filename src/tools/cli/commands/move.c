@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "tools/cli/goal.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define MOVE_TIMEOUT_S 600 /* timeout for the whole move; services may take minutes to stop and to start */
@@ -41,22 +42,18 @@ struct move_progress {
  * caller frees the result. Returns NULL on failure, and sets *ret_status. */
 static struct view *receive_status(struct control_connection *c, enum cli_status *ret_status)
 {
-        json_t *line;
-        bool bad;
+        json_auto_t *line = NULL;
+        int error = connection_receive(c, &line);
 
-        while (!(line = connection_next_line(c, &bad)) && !bad) {
-                int error = connection_read_into_buffer(c);
-                if (error) {
-                        *ret_status = cli_report_connection_error(error, CLI_QUERY_TIMEOUT_S);
-                        return NULL;
-                }
+        if (error && error != -EBADMSG) {
+                *ret_status = cli_report_connection_error(error, CLI_QUERY_TIMEOUT_S);
+                return NULL;
         }
         const char *refusal = json_string_value(json_object_get(line, "error"));
         struct view *v = refusal ? NULL : cli_decode_status(line);
         if (refusal)
                 cli_fail("%s", refusal);
         *ret_status = v ? CLI_OK : CLI_FAILED;
-        json_decref(line);
         return v;
 }
 

@@ -23,24 +23,18 @@
  * Returns -1 if there is no response. */
 static json_int_t fetch_core_generation(const char *socket, json_int_t *ret_boot)
 {
-        struct control_connection c;
+        json_auto_t *answer = cli_send_quietly(socket, "command", "status", CLI_QUERY_TIMEOUT_S);
         json_int_t core = -1;
-
-        if (cli_connection_open(&c, socket, true) != CLI_OK)
-                return -1;
-        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S);
-        connection_close(&c);
         json_t *node, *nodes = json_object_get(json_object_get(answer, "view"), "nodes");
         size_t i;
+
         json_array_foreach(nodes, i, node)
         {
                 if (!json_get_bool(node, "self"))
                         continue;
-                const char *boot = json_string_value(json_object_get(node, "boot"));
                 core = json_get_integer(node, "core");
-                *ret_boot = boot ? (json_int_t)strtoull(boot, NULL, 16) : 0;
+                *ret_boot = (json_int_t)strtoull(json_get_string(node, "boot"), NULL, 16);
         }
-        json_decref(answer);
         return core;
 }
 

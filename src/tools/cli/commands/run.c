@@ -244,19 +244,9 @@ static void run_cgroup_create(struct run_child *c, const char *directory, const 
  * the response, or NULL if there is none or havend has too many clients. */
 static json_t *request_cgroup(const char *socket, const char *name)
 {
-        struct control_connection c;
+        json_auto_t *answer = cli_send_quietly(socket, "confine", name, CGROUP_REQUEST_TIMEOUT_S);
 
-        if (cli_connection_open(&c, socket, true) != CLI_OK)
-                return NULL;
-        json_t *answer =
-                connection_request(&c, json_pack("{s:s}", "confine", name), CGROUP_REQUEST_TIMEOUT_S);
-        connection_close(&c);
-        const char *code = json_string_value(json_object_get(answer, "code"));
-        if (code && strcmp(code, "busy") == 0) {
-                json_decref(answer);
-                return NULL;
-        }
-        return answer;
+        return json_has_string(answer, "code", "busy") ? NULL : json_incref(answer);
 }
 
 /* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
@@ -266,18 +256,16 @@ static enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const 
                                                const char *name, char *why, size_t size)
 {
         instant deadline = instant_add(instant_now(), span_s(CGROUP_REQUEST_TIMEOUT_S));
-        char socket[600];
-        json_t *answer;
+        const char *socket = PATH_FORMAT("%s/" PATH_LOCKS_SOCKET, directory);
+        json_auto_t *answer = NULL;
 
         if (c->cgroup[0] && file_write_value(PATH_FORMAT("%s/cgroup.procs", c->cgroup), "0") == 0)
                 return RUN_CGROUP_ENTERED;
-        snprintf(socket, sizeof(socket), "%s/" PATH_LOCKS_SOCKET, directory);
         while (!(answer = request_cgroup(socket, name))) {
                 if (instant_reached(instant_now(), deadline))
                         return RUN_CGROUP_NO_RESPONSE;
                 usleep(RETRY_US);
         }
-        bool confined = json_get_bool(answer, "ok");
         const char *error = json_string_value(json_object_get(answer, "error"));
         /* A havend that supports this request includes the member "confine" in its response. Without that
          * member, the error only means that havend is too old. */
@@ -287,14 +275,7 @@ static enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const 
                         ? error
                         : "the running havend is too old to track the command in a cgroup; run 'haven restart' to switch to "
                           "the installed version");
-        json_decref(answer);
-        return confined ? RUN_CGROUP_ENTERED : RUN_CGROUP_FAILED;
-}
-
-static void run_cgroup_kill(const struct run_child *c)
-{
-        if (c->cgroup[0])
-                (void)file_write_value(PATH_FORMAT("%s/cgroup.kill", c->cgroup), "1");
+        return json_get_bool(answer, "ok") ? RUN_CGROUP_ENTERED : RUN_CGROUP_FAILED;
 }
 
 /* Ends the processes that the command left behind, and removes the cgroup. Call after the command has been
@@ -467,7 +448,8 @@ static void run_child_signal(const struct run_child *c, int number)
 static void run_child_kill(struct run_child *c)
 {
         c->killed = true;
-        run_cgroup_kill(c);
+        if (c->cgroup[0])
+                (void)file_write_value(PATH_FORMAT("%s/cgroup.kill", c->cgroup), "1");
         run_child_signal(c, SIGKILL);
         run_signal_descendants(c, SIGKILL);
 }
@@ -821,19 +803,18 @@ static int run_while_group_active(struct run_context *r, const char *directory, 
 {
         if (wait && !wait_for_group(r))
                 return CLI_PROGRAM_NOT_RUN;
-        int lock = take_group_stop_delay_lock(r, directory);
+        auto_close int lock = take_group_stop_delay_lock(r, directory);
         if (lock == -1)
                 return CLI_PROGRAM_NOT_RUN;
         /* Check that the group is active only after taking the file lock that delays its stop. In the
          * opposite order, the group could stop between the check and the lock. */
-        int error = run_refresh_ownership(r), status = CLI_PROGRAM_NOT_RUN;
+        int error = run_refresh_ownership(r);
         cli_report_role_error(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)
-                status = run_supervise_command(r, directory);
-        else if (!error && r->role.node[0] && run_node_has_lease(directory))
-                status = run_report_conflict(r);
-        close(lock);
-        return status;
+                return run_supervise_command(r, directory);
+        if (!error && r->role.node[0] && run_node_has_lease(directory))
+                return run_report_conflict(r);
+        return CLI_PROGRAM_NOT_RUN;
 }
 
 enum cli_status command_run(const struct command *command, const struct arguments *a)

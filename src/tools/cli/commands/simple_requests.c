@@ -18,12 +18,9 @@ static enum cli_status send_command(const struct arguments *a, json_t *request)
         json_auto_t *answer = NULL;
         enum cli_status status = cli_request(a->socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
 
-        if (status != CLI_OK)
-                return status;
-        const char *text = json_string_value(json_object_get(answer, "text"));
-        if (text && *text)
-                printf("%s\n", text);
-        return CLI_OK;
+        if (json_get_string(answer, "text")[0])
+                puts(json_get_string(answer, "text"));
+        return status;
 }
 
 /* Prints havend's response `text` to a command that was given without --wait. havend answers "done" as soon

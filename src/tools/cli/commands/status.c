@@ -160,7 +160,7 @@ static void print_health_json(const struct view *v, const char *error)
  * data, so each bar is replaced by a broken bar. */
 static void print_nagios_output(const struct view *v)
 {
-        char *text = NULL;
+        auto_free char *text = NULL;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -172,7 +172,6 @@ static void print_nagios_output(const struct view *v)
                 else
                         putchar(*c);
         }
-        free(text);
 }
 
 enum cli_status command_health(const struct command *command, const struct arguments *a)

@@ -69,16 +69,14 @@ static bool derive_session_keys(const uint8_t word[static KEY_LEN], const uint8_
         return true;
 }
 
-void join_handshake_start(const char *word, struct join_handshake *ret_asking)
+void join_handshake_start(const char *word, struct join_handshake *ret_handshake)
 {
-        struct join_handshake *handshake = ret_asking;
-
-        derive_token_key(word, handshake->token_key);
-        randombytes_buf(handshake->secret, KEY_LEN);
-        memcpy(handshake->hello, magic, MAGIC_LEN);
-        crypto_scalarmult_base(handshake->hello + MAGIC_LEN, handshake->secret);
-        hash_handshake(handshake->token_key, 'H', handshake->hello, NULL, NULL,
-                       handshake->hello + MAGIC_LEN + KEY_LEN, HASH_LEN);
+        derive_token_key(word, ret_handshake->token_key);
+        randombytes_buf(ret_handshake->secret, KEY_LEN);
+        memcpy(ret_handshake->hello, magic, MAGIC_LEN);
+        crypto_scalarmult_base(ret_handshake->hello + MAGIC_LEN, ret_handshake->secret);
+        hash_handshake(ret_handshake->token_key, 'H', ret_handshake->hello, NULL, NULL,
+                       ret_handshake->hello + MAGIC_LEN + KEY_LEN, HASH_LEN);
 }
 
 bool join_handshake_respond(const char *word, const uint8_t hello[static JOIN_HELLO_SIZE],

@@ -38,8 +38,8 @@ struct join_handshake {
 };
 
 /* Starts the key exchange on the joining machine. `word` is the join token. The first message to send is
- * stored in `ret_asking->hello`. */
-void join_handshake_start(const char *word, struct join_handshake *ret_asking);
+ * stored in `ret_handshake->hello`. */
+void join_handshake_start(const char *word, struct join_handshake *ret_handshake);
 /* Runs on the inviting node. Verifies the joining machine's first message (`hello`) with the join token
  * `word`, builds the answer and derives the session keys. Returns false if the sender does not know the
  * token; no answer must be sent then. */

@@ -2,6 +2,7 @@
  * join`. It runs without privileges, and exits when the command that started it does. */
 #include "base/bytes.h"
 #include "base/child/sandbox.h"
+#include "base/cleanup.h"
 #include "base/instant.h"
 #include "base/net/ip.h"
 #include "base/net/vrf.h"
@@ -273,13 +274,6 @@ struct join_listener {
         struct pending_client client[PENDING_CLIENTS_MAX];
 };
 
-static void close_client(struct pending_client *client)
-{
-        if (client->fd != -1)
-                close(client->fd);
-        client->fd = -1;
-}
-
 /* Accepts a connection. If all slots are in use, the oldest connection is dropped, so that idle clients
  * cannot lock others out. */
 static void accept_client(struct join_listener *l)
@@ -295,7 +289,7 @@ static void accept_client(struct join_listener *l)
         for (int i = 0; i < PENDING_CLIENTS_MAX && client->fd != -1; i++)
                 if (l->client[i].fd == -1 || instant_before(l->client[i].deadline, client->deadline))
                         client = &l->client[i];
-        close_client(client);
+        cleanup_close(&client->fd);
         *client = (struct pending_client){.fd = fd, .deadline = instant_add(instant_now(), HELLO_TIMEOUT)};
         ip_from_sockaddr((const struct sockaddr *)&from, &ip);
         ip_format(&ip, client->address);
@@ -382,7 +376,7 @@ static void receive_hello(struct join_listener *l, struct pending_client *client
                         return;
                 serve_client(l, client);
         }
-        close_client(client);
+        cleanup_close(&client->fd);
 }
 
 /* Waits until a socket is readable, or until the invitation or a client times out. */
@@ -395,7 +389,7 @@ static void poll_sockets(struct join_listener *l, struct pollfd p[static PENDING
         for (int i = 0; i < PENDING_CLIENTS_MAX; i++) {
                 struct pending_client *client = &l->client[i];
                 if (client->fd != -1 && instant_reached(now, client->deadline))
-                        close_client(client);
+                        cleanup_close(&client->fd);
                 if (client->fd != -1)
                         until = instant_min(until, client->deadline);
                 p[i + 2] = (struct pollfd){.fd = client->fd, .events = POLLIN};

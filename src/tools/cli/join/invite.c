@@ -368,11 +368,10 @@ static bool write_updated_config(const struct invitation *invite)
 static bool activate_new_config(const struct invitation *invite, bool *ret_everywhere)
 {
         const char *socket = invite->socket;
-        json_t *status = cli_request_quietly(socket, "status"), *reloaded = NULL;
+        json_auto_t *status = cli_request_quietly(socket, "status"), *reloaded = NULL;
 
         if (!status)
                 return false;
-        json_decref(status);
         *ret_everywhere = invite->config->node_count > 2 && invite->config->apply == APPLY_YES &&
                           cli_apply_config_file(socket, invite->path);
         if (*ret_everywhere)
@@ -380,7 +379,6 @@ static bool activate_new_config(const struct invitation *invite, bool *ret_every
         if (cli_request(socket, json_pack("{s:s}", "command", "reload"), CLI_COMMAND_TIMEOUT_S, &reloaded) ==
             CLI_OK)
                 printf("%s\n", json_string_value(json_object_get(reloaded, "text")));
-        json_decref(reloaded);
         return true;
 }
 

@@ -277,14 +277,12 @@ static enum cli_status fetch_and_install_bundle(const char *word, const char *he
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a)
 {
         char word[JOIN_TOKEN_SIZE], hello[HOST_NAME_MAX + 300];
-        json_t *runs = cli_request_quietly(a->socket, "status");
+        json_auto_t *runs = cli_request_quietly(a->socket, "status");
 
-        if (runs) {
-                json_decref(runs);
+        if (runs)
                 return cli_fail(
                         "havend is running, so this machine is already a cluster node; stop havend before "
                         "joining another cluster");
-        }
         if (geteuid() != 0)
                 return cli_fail("only root can join a cluster; try again with sudo");
         if (!format_connect_message(a->positional[0], hello, sizeof(hello)))

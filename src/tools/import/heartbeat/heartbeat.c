@@ -53,14 +53,6 @@ static struct hb_link *find_or_add_link(struct hb_link_list *links, const char *
         return &links->link[links->count++];
 }
 
-static bool is_local_address(const struct import *im, const struct ip *ip)
-{
-        for (const struct machine_address *a = im->machine.address; a; a = a->next)
-                if (ip_equal(&a->ip, ip))
-                        return true;
-        return false;
-}
-
 static void collect_links(struct hb_link_list *links)
 {
         static const char *const words[] = {"ucast", "bcast", "mcast", "ucast6", "mcast6"};
@@ -74,7 +66,7 @@ static void collect_links(struct hb_link_list *links)
                                 struct hb_link *found =
                                         find_or_add_link(links, directive_word(d, w), d->location);
                                 bool other = found && is_peer && ip_parse(directive_word(d, 2), &ip) == 0 &&
-                                             !is_local_address(links->importer->im, &ip);
+                                             !import_find_local_address(links->importer->im, &ip);
                                 if (other && found->peer_count < NODES_MAX)
                                         found->peer[found->peer_count++] = directive_word(d, 2);
                         }
