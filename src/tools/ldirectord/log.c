@@ -1,6 +1,7 @@
 /* The log of haven-ldirectord, which has the format and the messages of ldirectord's log. */
 #include "tools/ldirectord/ldirectord_internal.h"
 
+#include "base/cleanup.h"
 #include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -61,12 +62,6 @@ void ldirectord_log_open(const struct ldirectord_instance *instance)
         }
 }
 
-static void write_lines(int fd, const char *lines, size_t n)
-{
-        if (io_write_all(fd, lines, n) < 0)
-                log_warning("cannot write to log file %s: %m", logger.path);
-}
-
 /* Writes the buffered lines to the log file. The file is reopened each time, so log rotation needs no signal.
  * Lines are buffered for one event loop iteration, because loading a large IPVS table logs a line for every
  * real server. */
@@ -74,25 +69,23 @@ void ldirectord_log_flush(void)
 {
         if (logger.gathered == 0)
                 return;
-        int fd = open(logger.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
-        if (fd == -1) {
+        auto_close int fd = open(logger.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+        if (fd == -1)
                 log_warning("cannot write to log file %s: %m; the first lost line was: %.*s", logger.path,
                             (int)strcspn(logger.lines, "\n"), logger.lines);
-        } else {
-                write_lines(fd, logger.lines, logger.gathered);
-                close(fd);
-        }
+        else if (io_write_all(fd, logger.lines, logger.gathered) < 0)
+                log_warning("cannot write to log file %s: %m", logger.path);
         logger.gathered = 0;
 }
 
-static void update_timestamp(void)
+static void format_timestamp(char *text, size_t size)
 {
         time_t now = time(NULL);
         struct tm local;
 
-        logger.when[0] = '\0';
+        text[0] = '\0';
         if (localtime_r(&now, &local))
-                strftime(logger.when, sizeof(logger.when), "%a %b %e %H:%M:%S %Y", &local);
+                strftime(text, size, "%a %b %e %H:%M:%S %Y", &local);
 }
 
 static void buffer_line(const char *line, size_t n)
@@ -116,7 +109,7 @@ void ldirectord_log(const char *format, ...)
                 return;
         }
         if (logger.gathered == 0)
-                update_timestamp();
+                format_timestamp(logger.when, sizeof(logger.when));
         int n = snprintf(line, sizeof(line), "[%s|%s|%d] %s\n", logger.when, logger.name, (int)logger.pid,
                          text);
         if (logger.stream) {
@@ -269,15 +262,12 @@ void ldirectord_write_monitor_file(const struct ldirectord_service *service,
                                    const struct plan_server *planned, const struct check_result *result)
 {
         const struct ldirectord_server *s = find_parsed_server(service, planned);
-        time_t now = time(NULL);
-        char when[64] = "";
-        struct tm local;
+        char when[64];
         FILE *to = s ? fopen(service->monitorfile, "ae") : NULL;
 
         if (!to)
                 return;
-        if (localtime_r(&now, &local))
-                strftime(when, sizeof(when), "%a %b %e %H:%M:%S %Y", &local);
+        format_timestamp(when, sizeof(when));
         fprintf(to, "[%s] [%d] ", when, (int)getpid());
         write_server_and_check_fields(service, s, to);
         fprintf(to, " [%s] ", result->state == CHECK_STATE_UP ? "up" : "down");

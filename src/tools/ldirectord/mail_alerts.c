@@ -5,6 +5,7 @@
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/cleanup.h"
+#include "base/system/memory_file.h"
 #include "state/paths.h"
 
 #include <assert.h>
@@ -13,7 +14,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 /* --- The mail queue --- */
@@ -82,7 +82,7 @@ static int spawn_mailer(const struct queued_mail *mail)
         char program[PATH_SIZE], *by_server[] = {program, (char *)"mail", NULL},
                                  *by_sendmail[] = {(char *)SENDMAIL_PATH, (char *)"-t", (char *)"-i", NULL};
         int error = mail->use_smtp ? path_find_program("haven-alert", program) : 0;
-        int fd = error ? -1 : memfd_create("mail", MFD_CLOEXEC);
+        auto_close int fd = error ? error : memory_file_create("mail", mail->text, strlen(mail->text));
         const struct child_setup setup = {.loop = mail_queue.loop,
                                           .argv = mail->use_smtp ? by_server : by_sendmail,
                                           .environment = environment,
@@ -90,12 +90,9 @@ static int spawn_mailer(const struct queued_mail *mail)
                                           .extra_fd = -1,
                                           .on_exit = on_mailer_exit};
 
-        if (fd == -1)
-                return error ? error : -errno;
-        bool whole = write(fd, mail->text, strlen(mail->text)) == (ssize_t)strlen(mail->text) &&
-                     lseek(fd, 0, SEEK_SET) == 0;
-        error = whole ? child_start(&setup, &mail_queue.child) : -EIO;
-        close(fd);
+        if (fd < 0)
+                return fd;
+        error = child_start(&setup, &mail_queue.child);
         if (!error)
                 uv_timer_start(&mail_queue.limit, on_delivery_timeout, DELIVERY_TIMEOUT_MS, 0);
         return error;
@@ -146,12 +143,6 @@ static void ldirectord_mail_enqueue(uv_loop_t *loop, bool by_server, const char 
                 uv_timer_init(loop, &mail_queue.limit);
         mail_queue.loop = loop;
         send_next_mail();
-}
-
-/* Returns whether a mail is being delivered. */
-static bool ldirectord_mail_is_sending(void)
-{
-        return mail_queue.child != NULL;
 }
 
 void ldirectord_mail_shutdown(void)
@@ -340,7 +331,7 @@ void ldirectord_mail_reminders(uv_loop_t *loop, const struct ldirectord_file *f,
         char subject[SERVER_TEXT_SIZE + SERVICE_KEY_TEXT_SIZE + 40], endpoint[SERVER_TEXT_SIZE],
                 virtual[SERVICE_KEY_TEXT_SIZE];
 
-        if (ldirectord_mail_is_sending()) /* Do not queue reminders while earlier mail is undelivered. */
+        if (mail_queue.child) /* Do not queue reminders while earlier mail is undelivered. */
                 return;
         for (size_t i = 0; i < down_count;) {
                 const struct ldirectord_service *service = find_service_of_down_server(f, i);

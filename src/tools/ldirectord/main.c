@@ -4,9 +4,11 @@
 
 #include "base/child/process.h"
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/io.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/director/ipvs/ipvs.h"
 #include "state/paths.h"
@@ -50,16 +52,6 @@ static int usage(void)
         return EXIT_ERROR;
 }
 
-static bool parse_command(const char *word, enum init_script_command *ret_order)
-{
-        for (size_t i = 0; i < ARRAY_SIZE(command_names); i++)
-                if (strcmp(command_names[i], word) == 0) {
-                        *ret_order = (enum init_script_command)i;
-                        return true;
-                }
-        return false;
-}
-
 /* --- the configuration file --- */
 
 static bool is_regular_file(const char *path)
@@ -71,11 +63,11 @@ static bool is_regular_file(const char *path)
 
 static bool find_config(struct ldirectord_instance *instance, const char *given)
 {
-        static const char *const places[] = {"/etc/ha.d/%s", "/etc/ha.d/conf/%s", "%s"};
+        static const char *const places[] = {"/etc/ha.d/", "/etc/ha.d/conf/", ""};
         char path[LDIRECTORD_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
-                snprintf(path, sizeof(path), i == 2 ? "%s" : i ? "/etc/ha.d/conf/%s" : "/etc/ha.d/%s", given);
+                snprintf(path, sizeof(path), "%s%s", places[i], given);
                 if (is_regular_file(path) && path_make_absolute(path, instance->config) == 0)
                         return true;
         }
@@ -92,7 +84,6 @@ static int resolve_host(void *user, const char *name, sa_family_t family, struct
 
         if (getaddrinfo(name, NULL, &hints, &found) != 0)
                 return -ENOENT;
-        *ret_ip = (struct ip){0};
         ip_from_sockaddr(found->ai_addr, ret_ip);
         freeaddrinfo(found);
         return ret_ip->family == family ? 0 : -ENOENT;
@@ -125,12 +116,9 @@ static void on_warning(void *user, int line, const char *text)
 /* Verifies that a log or monitor file can be opened for appending, and creates it if necessary. */
 static int check_appendable(void *user, const char *path)
 {
-        int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+        auto_close int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
 
-        if (fd == -1)
-                return -errno;
-        close(fd);
-        return 0;
+        return fd == -1 ? -errno : 0;
 }
 
 uint32_t ldirectord_config_digest(const struct ldirectord_instance *instance)
@@ -407,7 +395,6 @@ int main(int argc, char **argv)
                                               {0}};
         static struct ldirectord_instance instance;
         char who[128] = "";
-        enum init_script_command order;
         int option;
 
         while ((option = getopt_long(argc, argv, "+dhv", longs, NULL)) != -1) {
@@ -424,8 +411,12 @@ int main(int argc, char **argv)
                         return usage();
                 instance.debug = true;
         }
-        if (argc - optind < 1 || argc - optind > 2 || !parse_command(argv[argc - 1], &order))
+        if (argc - optind < 1 || argc - optind > 2)
                 return usage();
+        int index = text_index(argv[argc - 1], command_names, ARRAY_SIZE(command_names));
+        if (index < 0)
+                return usage();
+        enum init_script_command order = (enum init_script_command)index;
         const char *given = argc - optind == 2 ? argv[optind] : "ldirectord.cf";
         const char *slash = strrchr(given, '/');
         text_copy(instance.name, sizeof(instance.name),

@@ -65,12 +65,6 @@ struct health_response web_validate_lag_limit(const char *lag)
                                             : invalid_lag_response;
 }
 
-/* Returns an integer member, or -1 if the member is missing. */
-static int64_t get_integer_field(const json_t *object, const char *key)
-{
-        return json_get_integer_or(object, key, -1);
-}
-
 static const json_t *find_by_field(const json_t *list, const char *key, const char *name)
 {
         for (size_t i = 0; i < json_array_size(list); i++)
@@ -91,7 +85,8 @@ static bool has_quorum(const json_t *view)
 
 static struct health_response check_lag_limit(const json_t *copy, const struct lag_limit *limit)
 {
-        int64_t lag_us = get_integer_field(copy, "lag_us"), amount = get_integer_field(copy, "behind");
+        int64_t lag_us = json_get_integer_or(copy, "lag_us", -1),
+                amount = json_get_integer_or(copy, "behind", -1);
 
         if (lag_us < 0 || (limit->amount >= 0 && amount < 0))
                 return unavailable_response("the replication lag is unknown");
@@ -108,7 +103,7 @@ static struct health_response check_lag_limit(const json_t *copy, const struct l
 static bool is_acceptable_async_replica(const json_t *copy, const char *lag, const struct lag_limit *limit)
 {
         return json_get_bool(copy, "asynchronous") && lag &&
-               (limit->amount < 0 || get_integer_field(copy, "delay_us") <= 0);
+               (limit->amount < 0 || json_get_integer_or(copy, "delay_us", -1) <= 0);
 }
 
 struct health_response web_replica_health(const json_t *view, const char *group, const char *lag)

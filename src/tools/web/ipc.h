@@ -18,15 +18,14 @@ struct web_ipc_connection {
         size_t used, capacity;
 };
 
-/* Returns an epoll descriptor that is readable when web_ipc_dispatch() has work to do, or -1 on failure. */
-int web_ipc_create_epoll(void);
-/* Reads the available data on all connections in the epoll set `fds`, and calls their callbacks. */
-void web_ipc_dispatch(int fds);
+/* Reads the available data on all connections in the epoll set `epoll_fd`, and calls their callbacks. */
+void web_ipc_dispatch(int epoll_fd);
 
-/* Connects to havend and sends `request`, which consists of complete lines. `w` must not be open yet, and its
- * callbacks must be set. Returns 0 or a negative errno. */
-int web_ipc_open(struct web_ipc_connection *w, int fds, const char *run_dir, const char *request);
+/* Connects to havend and sends `request`, which consists of complete lines. `connection` must not be open
+ * yet, and its callbacks must be set. Returns 0 or a negative errno. */
+int web_ipc_open(struct web_ipc_connection *connection, int epoll_fd, const char *run_dir,
+                 const char *request);
 /* Like web_ipc_open(), but uses a socket that is already connected. Takes ownership of `fd`. */
-int web_ipc_attach_fd(struct web_ipc_connection *w, int fds, int fd);
+int web_ipc_attach_fd(struct web_ipc_connection *connection, int epoll_fd, int fd);
 /* Closes the connection, and frees its buffer. Does nothing if the connection is already closed. */
-void web_ipc_close(struct web_ipc_connection *w);
+void web_ipc_close(struct web_ipc_connection *connection);

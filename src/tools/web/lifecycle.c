@@ -2,6 +2,7 @@
  * PID file. */
 #include "tools/web/lifecycle.h"
 
+#include "base/cleanup.h"
 #include "base/instant.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -68,10 +69,8 @@ void web_lifecycle_announce_ready(void)
         char text[PID_TEXT_SIZE];
         size_t n = text_format(text, sizeof(text), "%10d\n", (int)getpid());
 
-        if (pid_fd == -1 || pwrite(pid_fd, text, n, 0) == (ssize_t)n)
-                return;
-        close(pid_fd);
-        pid_fd = -1;
+        if (pid_fd != -1 && pwrite(pid_fd, text, n, 0) != (ssize_t)n)
+                cleanup_close(&pid_fd);
 }
 
 static bool has_successor(void)

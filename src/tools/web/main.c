@@ -35,6 +35,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 /* --- TLS --- */
@@ -500,7 +501,7 @@ static int init_server(struct web_server *s)
                 return error;
         }
         error = haven_open(s->run_dir, &s->web.haven);
-        s->epoll_fd = web_ipc_create_epoll();
+        s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
         s->web.cache = query_cache_new(s->run_dir, s->epoll_fd);
         s->web.streams = web_stream_hub_new(s->run_dir, s->epoll_fd);
         return error                                                                        ? error

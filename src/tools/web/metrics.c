@@ -276,14 +276,9 @@ static void print_group_failures(const json_t *view, FILE *to)
         {
                 json_array_foreach(json_object_get(view, "nodes"), k, node)
                 {
-                        const char *name = json_get_string(node, "name"),
-                                   *at = strstr(json_get_string(group, "failed_on"), name);
-                        size_t n = strlen(name);
-                        while (at && ((at > json_get_string(group, "failed_on") && at[-1] != ' ') ||
-                                      (at[n] && at[n] != ' ')))
-                                at = strstr(at + 1, name);
+                        const char *name = json_get_string(node, "name");
                         print_sample(to, "group_failed", "group", json_get_string(group, "name"), "node",
-                                     name, at != NULL);
+                                     name, text_has_word(json_get_string(group, "failed_on"), name));
                 }
         }
 }
@@ -421,24 +416,19 @@ static double server_drained_value(const json_t *server)
         return json_has_string(server, "state", "drained");
 }
 
-static double json_number_or_minus_one(const json_t *object, const char *key)
-{
-        return json_object_get(object, key) ? (double)json_get_integer(object, key) : -1;
-}
-
 static double server_weight(const json_t *server)
 {
-        return json_number_or_minus_one(server, "weight");
+        return (double)json_get_integer_or(server, "weight", -1);
 }
 
 static double server_active_connections(const json_t *server)
 {
-        return json_number_or_minus_one(server, "active");
+        return (double)json_get_integer_or(server, "active", -1);
 }
 
 static double server_total_connections(const json_t *server)
 {
-        return json_number_or_minus_one(json_object_get(server, "traffic"), "connections");
+        return (double)json_get_integer_or(json_object_get(server, "traffic"), "connections", -1);
 }
 
 struct server_metric {

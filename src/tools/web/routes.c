@@ -29,8 +29,8 @@
 #define DEFAULT_CSP "default-src 'none'; frame-ancestors 'none'"
 
 /* Adds the common headers to `r`, queues it, and releases the reference. Returns MHD_NO if `r` is NULL. */
-static enum MHD_Result web_queue_response(struct MHD_Connection *c, unsigned status, const char *type,
-                                          struct MHD_Response *r)
+static enum MHD_Result queue_response(const struct web_request *request, unsigned status, const char *type,
+                                      struct MHD_Response *r)
 {
         if (!r)
                 return MHD_NO;
@@ -48,47 +48,48 @@ static enum MHD_Result web_queue_response(struct MHD_Connection *c, unsigned sta
                 MHD_add_response_header(r, "WWW-Authenticate", "Bearer realm=\"haven\"");
         if (status == MHD_HTTP_METHOD_NOT_ALLOWED)
                 MHD_add_response_header(r, "Allow", "GET, HEAD, OPTIONS");
-        enum MHD_Result result = MHD_queue_response(c, status, r);
+        enum MHD_Result result = MHD_queue_response(request->connection, status, r);
         MHD_destroy_response(r);
         return result;
 }
 
 /* Replies with `n` bytes of `body`. Takes ownership of `body`, which must come from malloc(). */
-static enum MHD_Result web_reply_buffer(struct MHD_Connection *c, unsigned status, const char *type,
-                                        char *body, size_t n)
+static enum MHD_Result reply_buffer(const struct web_request *request, unsigned status, const char *type,
+                                    char *body, size_t n)
 {
         struct MHD_Response *r = MHD_create_response_from_buffer(n, body, MHD_RESPMEM_MUST_FREE);
 
         if (!r)
                 free(body);
-        return web_queue_response(c, status, type, r);
+        return queue_response(request, status, type, r);
 }
 
 /* Replies with one line of plain text. */
-static enum MHD_Result web_reply_text(struct MHD_Connection *c, unsigned status, const char *text)
+static enum MHD_Result reply_text(const struct web_request *request, unsigned status, const char *text)
 {
         char *body = NULL;
         int n = asprintf(&body, "%s\n", text);
 
-        return n < 0 ? MHD_NO : web_reply_buffer(c, status, "text/plain; charset=utf-8", body, (size_t)n);
+        return n < 0 ? MHD_NO : reply_buffer(request, status, "text/plain; charset=utf-8", body, (size_t)n);
 }
 
 /* Replies with a JSON value. If `json` is NULL, replies with status 503 and says that havend does not
  * respond. */
-static enum MHD_Result web_reply_json(struct MHD_Connection *c, const json_t *json)
+static enum MHD_Result reply_json(const struct web_request *request, const json_t *json)
 {
         char *body = json ? json_dumps(json, JSON_INDENT(2)) : NULL;
 
-        return body ? web_reply_buffer(c, MHD_HTTP_OK, "application/json", body, strlen(body))
-                    : web_reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "havend does not respond");
+        return body ? reply_buffer(request, MHD_HTTP_OK, "application/json", body, strlen(body))
+                    : reply_text(request, MHD_HTTP_SERVICE_UNAVAILABLE, "havend does not respond");
 }
 
 /* Replies with a file that is compiled into the program. An HTML page gets a content security policy that
  * lets it load only from this server. */
-static enum MHD_Result web_reply_file(struct MHD_Connection *c, const char *type, const char *text, size_t n)
+static enum MHD_Result reply_file(const struct web_request *request, const char *type, const char *text,
+                                  size_t n)
 {
-        return web_queue_response(c, MHD_HTTP_OK, type,
-                                  MHD_create_response_from_buffer(n, (void *)text, MHD_RESPMEM_PERSISTENT));
+        return queue_response(request, MHD_HTTP_OK, type,
+                              MHD_create_response_from_buffer(n, (void *)text, MHD_RESPMEM_PERSISTENT));
 }
 
 /* --- Logins and commands --- */
@@ -128,7 +129,7 @@ static enum MHD_Result reply_with_session_cookie(struct web_request *request, co
         web_session_format_cookie(s, cookie, sizeof(cookie));
         if (r)
                 MHD_add_response_header(r, "Set-Cookie", cookie);
-        return web_queue_response(request->connection, MHD_HTTP_OK, "application/json", r);
+        return queue_response(request, MHD_HTTP_OK, "application/json", r);
 }
 
 static enum MHD_Result handle_login(struct web_context *w, struct web_request *request, const json_t *body)
@@ -138,16 +139,15 @@ static enum MHD_Result handle_login(struct web_context *w, struct web_request *r
         const json_t *answer;
 
         if (!name || !password)
-                return web_reply_text(request->connection, MHD_HTTP_BAD_REQUEST,
-                                      "a user name and a password are required");
+                return reply_text(request, MHD_HTTP_BAD_REQUEST, "a user name and a password are required");
         int fd = request->query ? -1 : web_start_password_check(name, password, request->client.address);
         if (!request->query && fd < 0)
-                return web_reply_text(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                                      "too many logins are in progress; try again");
+                return reply_text(request, MHD_HTTP_SERVICE_UNAVAILABLE,
+                                  "too many logins are in progress; try again");
         if (!query_cache_fetch_from_fd(w->cache, request, fd, LOGIN_TIMEOUT, &answer))
                 return MHD_YES;
         if (!json_get_bool(answer, "ok") || web_account_fingerprint(name) == 0)
-                return web_reply_text(request->connection, MHD_HTTP_FORBIDDEN, "wrong user name or password");
+                return reply_text(request, MHD_HTTP_FORBIDDEN, "wrong user name or password");
         log_info("web: login from %s: user %s", request->client.address, name);
         return reply_with_session_cookie(request, web_session_create(name));
 }
@@ -159,13 +159,12 @@ static enum MHD_Result forward_command(struct web_context *w, struct web_request
         const json_t *answer = NULL;
 
         if (!http->query && web_account_is_read_only(http->id.name))
-                return web_reply_text(http->connection, MHD_HTTP_FORBIDDEN,
-                                      "permission denied: this account is read-only");
+                return reply_text(http, MHD_HTTP_FORBIDDEN, "permission denied: this account is read-only");
         json_object_set_new(body, "who", json_string(http->id.name));
         auto_free char *request = json_dumps(body, JSON_COMPACT);
         bool here =
                 !request || query_cache_fetch(w->cache, http, request, SPAN_ZERO, COMMAND_TIMEOUT, &answer);
-        return here ? web_reply_json(http->connection, answer) : MHD_YES;
+        return here ? reply_json(http, answer) : MHD_YES;
 }
 
 static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *request, const char *url,
@@ -177,7 +176,7 @@ static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *
          * login only the first time, so that the user gets the answer even if the session has ended in the
          * meantime. */
         if (!request->query && !web_identity_is_valid(&request->id))
-                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
+                return reply_text(request, MHD_HTTP_UNAUTHORIZED, "log in first");
         if (strcmp(url, "/order") == 0)
                 return forward_command(w, request, body);
         struct web_session *s = web_session_find(request->id.session);
@@ -193,27 +192,26 @@ static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *
 static enum MHD_Result web_handle_post(struct web_context *w, struct web_request *request, const char *url)
 {
         if (!TEXT_IS_ONE_OF(url, "/login", "/logout", "/order"))
-                return web_reply_text(request->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
-                                      "method not allowed: this path is read-only");
+                return reply_text(request, MHD_HTTP_METHOD_NOT_ALLOWED,
+                                  "method not allowed: this path is read-only");
         if (request->id.error)
-                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, request->id.error);
+                return reply_text(request, MHD_HTTP_UNAUTHORIZED, request->id.error);
         if (!request->client.secure && request->client.forwarded)
-                return web_reply_text(
-                        request->connection, MHD_HTTP_FORBIDDEN,
+                return reply_text(
+                        request, MHD_HTTP_FORBIDDEN,
                         "commands are accepted only over HTTPS; if the reverse proxy provides TLS, list it under 'proxies' in the web section of "
                         "haven.conf, and make it send 'X-Forwarded-Proto: https'");
         bool has_token = request->id.name[0] && !request->id.session[0];
         if (!request->client.secure || (!has_token && !is_same_origin(request)))
-                return web_reply_text(
-                        request->connection, MHD_HTTP_FORBIDDEN,
+                return reply_text(
+                        request, MHD_HTTP_FORBIDDEN,
                         "commands are accepted only over HTTPS, from the dashboard or with an API token");
         if (request->body_size == sizeof(request->body))
-                return web_reply_text(request->connection, MHD_HTTP_CONTENT_TOO_LARGE,
-                                      "the request body is too large");
+                return reply_text(request, MHD_HTTP_CONTENT_TOO_LARGE, "the request body is too large");
         json_auto_t *body = json_loadb(request->body, request->body_size, JSON_REJECT_DUPLICATES, NULL);
-        return json_is_object(body) ? dispatch_post(w, request, url, body)
-                                    : web_reply_text(request->connection, MHD_HTTP_BAD_REQUEST,
-                                                     "the request body is not a JSON object");
+        return json_is_object(body)
+                       ? dispatch_post(w, request, url, body)
+                       : reply_text(request, MHD_HTTP_BAD_REQUEST, "the request body is not a JSON object");
 }
 
 /* Answers /me, which tells the dashboard who is logged in, whether logins are enabled, and on which port TLS
@@ -225,10 +223,8 @@ static enum MHD_Result web_handle_current_user(struct web_context *w, struct web
                           web_account_is_read_only(request->id.name), "logins", w->logins_enabled, "tls",
                           request->client.secure, "tls_port", request->client.forwarded ? 0 : w->tls_port);
 
-        return web_reply_json(request->connection, me);
+        return reply_json(request, me);
 }
-
-/* --- Routes --- */
 
 /* --- The dashboard's files --- */
 
@@ -265,27 +261,21 @@ static const struct dashboard_file *dashboard_find_file(const char *address)
 #define STATUS_REQUEST "{\"command\": \"status\"}"
 #define CHECKS_REQUEST "{\"command\": \"checks\"}"
 
-static enum MHD_Result reply_ok_or_unavailable(struct MHD_Connection *c, bool yes, const char *if_yes,
-                                               const char *if_no)
-{
-        return web_reply_text(c, yes ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, yes ? if_yes : if_no);
-}
-
-static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view, const json_t *checks,
-                                    const json_t *directors)
+static enum MHD_Result send_metrics(const struct web_request *request, const json_t *view,
+                                    const json_t *checks, const json_t *directors)
 {
         char *body = NULL;
         size_t n = 0;
         FILE *to = view ? open_memstream(&body, &n) : NULL;
 
         if (!to)
-                return web_reply_json(c, NULL);
+                return reply_json(request, NULL);
         web_metrics_print(view, checks, directors, to);
         if (fclose(to) != 0) {
                 free(body);
                 return MHD_NO;
         }
-        return web_reply_buffer(c, MHD_HTTP_OK, "text/plain; version=0.0.4; charset=utf-8", body, n);
+        return reply_buffer(request, MHD_HTTP_OK, "text/plain; version=0.0.4; charset=utf-8", body, n);
 }
 
 /* Returns true if the Host header is an IP address, "localhost" or a configured host name. This check
@@ -326,7 +316,7 @@ static bool fetch_cluster_status(struct web_context *w, struct web_request *requ
 
 static enum MHD_Result reply_health(const struct web_request *request, struct health_response answer)
 {
-        return web_reply_text(request->connection, answer.status, answer.text);
+        return reply_text(request, answer.status, answer.text);
 }
 
 static bool is_group_active(const struct web_context *w, const char *group)
@@ -358,7 +348,7 @@ static enum MHD_Result handle_replica_health(struct web_context *w, struct web_r
         if (valid.status != MHD_HTTP_OK)
                 return reply_health(request, valid);
         if (or_primary && is_group_active(w, name))
-                return web_reply_text(request->connection, MHD_HTTP_OK, "active");
+                return reply_text(request, MHD_HTTP_OK, "active");
         return fetch_cluster_status(w, request, &view)
                        ? reply_health(request, web_replica_health(view, name, lag))
                        : MHD_YES;
@@ -366,8 +356,8 @@ static enum MHD_Result handle_replica_health(struct web_context *w, struct web_r
 
 static enum MHD_Result reply_not_found(const struct web_request *request)
 {
-        return web_reply_text(request->connection, MHD_HTTP_NOT_FOUND,
-                              "there is no such path: see haven-web(5) for the available URLs");
+        return reply_text(request, MHD_HTTP_NOT_FOUND,
+                          "there is no such path: see haven-web(5) for the available URLs");
 }
 
 static enum MHD_Result handle_group_health(struct web_context *w, struct web_request *request,
@@ -387,9 +377,10 @@ static enum MHD_Result handle_group_health(struct web_context *w, struct web_req
         if (strcmp(slash, "/active") != 0)
                 return reply_not_found(request);
         if (haven_role(w->haven, name, &role) == -ENOENT)
-                return web_reply_text(request->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
-        return reply_ok_or_unavailable(request->connection, role.state == HAVEN_ACTIVE, "active",
-                                       "not active");
+                return reply_text(request, MHD_HTTP_NOT_FOUND, "there is no such group");
+        if (role.state == HAVEN_ACTIVE)
+                return reply_text(request, MHD_HTTP_OK, "active");
+        return reply_text(request, MHD_HTTP_SERVICE_UNAVAILABLE, "not active");
 }
 
 static enum MHD_Result handle_node_health(struct web_context *w, struct web_request *request)
@@ -424,7 +415,7 @@ static enum MHD_Result handle_json_route(struct web_context *w, struct web_reque
                 return MHD_YES;
         if (answer && route->member)
                 answer = json_object_get(answer, route->member);
-        return web_reply_json(request->connection, answer);
+        return reply_json(request, answer);
 }
 
 static bool has_director(const json_t *view)
@@ -436,8 +427,7 @@ static bool has_director(const json_t *view)
         {
                 json_array_foreach(json_object_get(group, "resources"), k, resource)
                 {
-                        const char *kind = json_string_value(json_object_get(resource, "kind"));
-                        if (kind && strcmp(kind, "director") == 0)
+                        if (json_has_string(resource, "kind", "director"))
                                 return true;
                 }
         }
@@ -455,7 +445,7 @@ static enum MHD_Result handle_metrics(struct web_context *w, struct web_request 
                 if (!fetch_cluster_status(w, request, &view))
                         return MHD_YES;
                 if (!view)
-                        return web_reply_json(request->connection, NULL);
+                        return reply_json(request, NULL);
                 request->partial_results = json_pack("{s:O}", "view", view);
         }
         if (!json_object_get(request->partial_results, "checks")) {
@@ -469,7 +459,7 @@ static enum MHD_Result handle_metrics(struct web_context *w, struct web_request 
         if (has_director(view) &&
             !query_cache_fetch(w->cache, request, "{\"command\": \"lvs\"}", span_s(1), span_s(2), &answer))
                 return MHD_YES;
-        return send_metrics(request->connection, view, json_object_get(request->partial_results, "checks"),
+        return send_metrics(request, view, json_object_get(request->partial_results, "checks"),
                             json_object_get(json_object_get(answer, "lvs"), "directors"));
 }
 
@@ -480,11 +470,11 @@ static enum MHD_Result handle_explain(struct web_context *w, struct web_request 
         char request[100];
 
         if (!group || !text_is_valid_name(group) || strlen(group) >= HAVEN_NAME_SIZE)
-                return web_reply_text(http->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
+                return reply_text(http, MHD_HTTP_NOT_FOUND, "there is no such group");
         snprintf(request, sizeof(request), "{\"command\": \"explain\", \"group\": \"%s\"}", group);
         if (!query_cache_fetch(w->cache, http, request, CACHE_MAX_AGE, QUERY_TIMEOUT, &answer))
                 return MHD_YES;
-        return web_reply_json(http->connection, answer);
+        return reply_json(http, answer);
 }
 
 /* Answers /foresee, which simulates where the groups would run after a change. Without query parameters, it
@@ -504,7 +494,7 @@ static enum MHD_Result handle_placement_simulation(struct web_context *w, struct
         }
         auto_free char *text = json_dumps(request, JSON_COMPACT);
         bool here = !text || query_cache_fetch(w->cache, http, text, span_s(1), QUERY_TIMEOUT, &answer);
-        return here ? web_reply_json(http->connection, answer) : MHD_YES;
+        return here ? reply_json(http, answer) : MHD_YES;
 }
 
 static enum MHD_Result handle_event_stream(struct web_context *w, struct web_request *request)
@@ -512,9 +502,9 @@ static enum MHD_Result handle_event_stream(struct web_context *w, struct web_req
         struct MHD_Response *r = web_stream_open(w->streams, request->connection,
                                                  request->client.trusted ? NULL : &request->id);
 
-        return r ? web_queue_response(request->connection, MHD_HTTP_OK, "text/event-stream", r)
-                 : web_reply_text(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                                  "too many event streams are open; try again later");
+        return r ? queue_response(request, MHD_HTTP_OK, "text/event-stream", r)
+                 : reply_text(request, MHD_HTTP_SERVICE_UNAVAILABLE,
+                              "too many event streams are open; try again later");
 }
 
 static const struct json_route *find_json_route(const char *url)
@@ -546,9 +536,9 @@ static route_handler_fn *find_route_handler(const char *url)
 static enum MHD_Result reply_access_denied(const struct web_context *w, const struct web_request *request)
 {
         if (request->client.secure && w->logins_enabled)
-                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
-        return web_reply_text(
-                request->connection, MHD_HTTP_FORBIDDEN,
+                return reply_text(request, MHD_HTTP_UNAUTHORIZED, "log in first");
+        return reply_text(
+                request, MHD_HTTP_FORBIDDEN,
                 request->client.forwarded
                         ? "forbidden: the request came through a proxy, and the client is not trusted; list the proxy under 'proxies' in "
                           "the web section of haven.conf, and make it send X-Forwarded-For and X-Forwarded-Proto; then list the client under 'trusted', or log in over HTTPS"
@@ -565,15 +555,14 @@ static enum MHD_Result handle_protected_path(struct web_context *w, struct web_r
         if (!file && !detail && !answer)
                 return reply_not_found(request);
         if (request->id.error)
-                return web_reply_text(request->connection, MHD_HTTP_UNAUTHORIZED, request->id.error);
+                return reply_text(request, MHD_HTTP_UNAUTHORIZED, request->id.error);
         /* Require a trusted client or a login. The static files of the dashboard are exempt where logins are
          * possible, because they contain no cluster data and include the login form. */
         if (!request->client.trusted && !web_identity_is_valid(&request->id) &&
             !(file && request->client.secure && w->logins_enabled))
                 return reply_access_denied(w, request);
         if (file)
-                return web_reply_file(request->connection, file->content_type, file->text,
-                                      (size_t)(file->end - file->text));
+                return reply_file(request, file->content_type, file->text, (size_t)(file->end - file->text));
         return detail ? handle_json_route(w, request, detail) : answer(w, request);
 }
 
@@ -583,11 +572,11 @@ enum MHD_Result web_handle_request(struct web_context *w, struct web_request *re
         bool post = w->logins_enabled && strcmp(method, "POST") == 0;
 
         if (!post && !TEXT_IS_ONE_OF(method, "GET", "HEAD", "OPTIONS"))
-                return web_reply_text(request->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
-                                      "method not allowed: this path is read-only");
+                return reply_text(request, MHD_HTTP_METHOD_NOT_ALLOWED,
+                                  "method not allowed: this path is read-only");
         if (!is_allowed_host(w, request->client.host))
-                return web_reply_text(
-                        request->connection, MHD_HTTP_MISDIRECTED_REQUEST,
+                return reply_text(
+                        request, MHD_HTTP_MISDIRECTED_REQUEST,
                         "unknown host name in the request; add that name to 'hosts' in the web section of haven.conf");
         if (post)
                 return web_handle_post(w, request, url);

@@ -2,6 +2,7 @@
 #include "tools/web/auth/accounts.h"
 
 #include "base/child/process.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -88,12 +89,10 @@ int web_accounts_load(const char *text)
 unsigned long long web_account_fingerprint(const char *name)
 {
         const struct web_account *account = find_account(name);
-        unsigned long long mark = 14695981039346656037ULL;
 
         if (!account)
                 return 0;
-        for (const char *c = account->hash; *c; c++)
-                mark = (mark ^ (unsigned char)*c) * 1099511628211ULL;
+        uint64_t mark = hash_bytes(HASH_INITIAL, account->hash, strlen(account->hash));
         return mark ? mark : 1;
 }
 
