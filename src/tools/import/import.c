@@ -52,14 +52,7 @@ struct import_item *import_add_section(struct import *im, struct import_item *in
 
 void import_move_items(struct import_item *in, struct import_item *from)
 {
-        if (!from->first)
-                return;
-        if (in->last)
-                in->last->next = from->first;
-        else
-                in->first = from->first;
-        in->last = from->last;
-        from->first = from->last = NULL;
+        import_insert_items(in, in->last, from);
 }
 
 void import_insert_items(struct import_item *in, struct import_item *after, struct import_item *from)

@@ -1,6 +1,8 @@
 /* Reads the inputs of an import. */
 #include "tools/import/import.h"
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "config/config.h"
 #include "config/parser/source_file.h"
 #include "config/parser/unicode.h"
@@ -103,11 +105,8 @@ char *import_read_file(struct import *im, const char *path)
 static uint8_t netmask_prefix_length(const struct sockaddr *mask)
 {
         struct ip ip;
-        struct sockaddr_storage copy = {0};
 
-        memcpy(&copy, mask,
-               mask->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6));
-        ip_from_sockaddr((struct sockaddr *)&copy, &ip);
+        ip_from_sockaddr(mask, &ip);
         return ip_mask_bits(&ip);
 }
 
@@ -152,7 +151,7 @@ static void parse_hosts_line(struct import *im, char *line)
 
 void import_read_machine_info(struct import *im, const char *hosts)
 {
-        FILE *f = fopen(hosts, "re");
+        auto_fclose FILE *f = file_open_stream(hosts);
         char *line = NULL;
         size_t size = 0;
 
@@ -163,8 +162,6 @@ void import_read_machine_info(struct import *im, const char *hosts)
                 parse_hosts_line(im, line);
         }
         free(line);
-        if (f)
-                fclose(f);
 }
 
 const struct ip *import_resolve_host(const struct import *im, const char *name)

@@ -66,14 +66,21 @@ static struct ka_instance *find_instance(struct keepalived_importer *k, struct a
         return i ? i : number[0] ? arena_map_get(by_number, number) : NULL;
 }
 
+/* Returns whether the instance uses VRRP for IPv6, which its first virtual IP decides. */
+static bool is_ipv6_instance(struct directive *instance)
+{
+        const struct directive *block = directive_lookup(instance, "virtual_ipaddress");
+
+        return block && block->first && strchr(directive_word(block->first, 0), ':');
+}
+
 /* Returns a key for matching a VRRP instance across the nodes' files. The key consists of the
  * virtual_router_id and the address family. Two instances in one file can have the same ID if one is IPv4 and
  * the other IPv6, or if they use different interfaces. */
 static const char *router_id_key(struct keepalived_importer *k, struct directive *d)
 {
-        const struct directive *number = directive_lookup(d, "virtual_router_id"),
-                               *ips = directive_lookup(d, "virtual_ipaddress");
-        bool six = ips && ips->first && strchr(directive_word(ips->first, 0), ':');
+        const struct directive *number = directive_lookup(d, "virtual_router_id");
+        bool six = is_ipv6_instance(d);
 
         return number ? arena_format(&k->im->arena, "%s %d", directive_word(number, 1), six) : "";
 }
@@ -508,14 +515,6 @@ static bool test_and_mark_vip_imported(struct keepalived_importer *k, struct are
         arena_map_put(drafted, address, &k->node[node]);
         arena_map_put(drafted, key, &k->node[node]);
         return false;
-}
-
-/* Returns whether the instance uses VRRP for IPv6, which its first virtual IP decides. */
-static bool is_ipv6_instance(struct directive *instance)
-{
-        const struct directive *block = directive_lookup(instance, "virtual_ipaddress");
-
-        return block && block->first && strchr(directive_word(block->first, 0), ':');
 }
 
 /* If keepalived gives this virtual IP a virtual MAC address (use_vmac), sets `mac` in the `address` section

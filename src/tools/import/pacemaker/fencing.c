@@ -123,20 +123,14 @@ struct stonith_device {
         unsigned levels[NODES_MAX];
 };
 
-/* Returns whether `word` is in the comma-separated `list`. */
-static bool is_in_comma_list(const char *word, const char *list)
-{
-        return text_list_contains(list, word);
-}
-
 /* Returns true if haven must never call the agent's "on" action as part of fencing. These agents do not
  * switch the power: they cut a node off from storage or from the network, or wait for its crash dump. Their
  * "on" action would undo the fencing. */
 static bool is_non_power_agent(const char *agent)
 {
-        return is_in_comma_list(
-                agent,
-                "fence_scsi,fence_mpath,fence_brocade,fence_cisco_mds,fence_sanbox2,fence_ifmib,fence_mcdata,fence_vixel,fence_compute,fence_kdump");
+        return text_list_contains(
+                "fence_scsi,fence_mpath,fence_brocade,fence_cisco_mds,fence_sanbox2,fence_ifmib,fence_mcdata,fence_vixel,fence_compute,fence_kdump",
+                agent);
 }
 
 /* Returns haven's fence agent for the device. Returns NULL, after recording the reason, if there is none. */
@@ -167,7 +161,7 @@ static const char *find_fence_agent(struct pcm_importer *p, const struct directi
                         "the plugin %s is meant for tests, and can report success while the node is running; write a "
                         "'fence' section for a device that cuts the power",
                         type);
-        else if (is_in_comma_list(type, "fence_legacy,suicide") || !fence_plugin_name_is_valid(type))
+        else if (text_list_contains("fence_legacy,suicide", type) || !fence_plugin_name_is_valid(type))
                 pcm_set_skip_reason(
                         p, e,
                         "haven cannot fence another node with a device of this type; write a 'fence' section with an "
@@ -215,7 +209,7 @@ static unsigned get_topology_levels(struct pcm_importer *p, const struct stonith
                         continue;
                 *ret_defined = true;
                 if (index >= 1 && index <= FENCING_LEVEL_MAX &&
-                    is_in_comma_list(d->id, element_attribute(l->element, "devices")))
+                    text_list_contains(element_attribute(l->element, "devices"), d->id))
                         levels |= 1U << index;
         }
         return levels;
@@ -248,10 +242,10 @@ static void collect_fencing_levels(struct pcm_importer *p)
  * single BMC ignores the name, and would power off the wrong node. */
 static bool agent_selects_node_by_name(const struct stonith_device *d)
 {
-        return is_in_comma_list(
-                       d->agent,
+        return text_list_contains(
                        "fence_xvm,fence_virt,fence_virsh,fence_vbox,fence_vmware_soap,fence_vmware_rest,fence_rhevm,fence_gce,"
-                       "fence_azure_arm") &&
+                       "fence_azure_arm",
+                       d->agent) &&
                !element_parameter(d->element, "port") && !element_parameter(d->element, "plug") &&
                !element_parameter(d->element, "domain") &&
                !element_parameter(d->element, "pcmk_host_argument") &&
@@ -340,7 +334,7 @@ static void convert_plug(struct pcm_importer *p, struct import_item *f, const st
                          int node)
 {
         const char *argument = element_parameter(d->element, "pcmk_host_argument");
-        bool usual = !argument || is_in_comma_list(argument, "port,plug");
+        bool usual = !argument || text_list_contains("port,plug", argument);
         const char *fixed = element_parameter(d->element, usual ? "port" : argument);
 
         fixed = fixed || !usual ? fixed : element_parameter(d->element, "plug");
@@ -348,7 +342,7 @@ static void convert_plug(struct pcm_importer *p, struct import_item *f, const st
                 import_append_value(p->im, f, "plug",
                                     arena_format(&p->im->arena, "%s=%s", p->node[node], d->plug[node]));
         if (d->is_glue_plugin || d->is_external_ipmi || (fixed && strcasecmp(fixed, "dynamic") != 0) ||
-            is_in_comma_list(d->agent, "fence_kdump,fence_heuristics_ping"))
+            text_list_contains("fence_kdump,fence_heuristics_ping", d->agent))
                 return;
         if (usual && is_plug_invalid_as_scsi_key(p, d, node))
                 return;
@@ -377,7 +371,7 @@ static void add_agent_option(struct pcm_importer *p, struct import_item *f, cons
 {
         struct import *im = p->im;
 
-        if (is_in_comma_list(name, "passwd,password")) {
+        if (text_list_contains("passwd,password", name)) {
                 struct import_item *i =
                         import_set_value(im, f, "password-file", "/etc/haven/%s.password", f->title);
                 import_add_remark(
@@ -405,10 +399,10 @@ static void add_agent_option(struct pcm_importer *p, struct import_item *f, cons
          * therefore made readable only by its owner unless this parameter is known to be harmless. */
         im->has_secret |=
                 is_secret_parameter(name, value) ||
-                !is_in_comma_list(
-                        name,
+                !text_list_contains(
                         "hostname,hostlist,ip,ipaddr,ipport,username,login,lanplus,privlvl,port,plug,delay,method,ssl,ssl_insecure,"
-                        "secure,ssh,power_wait,power_timeout,login_timeout,shell_timeout,identity_file,key_file,devices,region,verbose");
+                        "secure,ssh,power_wait,power_timeout,login_timeout,shell_timeout,identity_file,key_file,devices,region,verbose",
+                        name);
         import_append_value(im, f, "option", arena_format(&im->arena, "%s=%s", name, value));
 }
 
@@ -424,7 +418,7 @@ static void convert_ipmi_option(struct pcm_importer *p, struct import_item *f, c
                         name = names[i][1];
         if (strcmp(name, "interface") == 0 && strcmp(value, "lanplus") == 0)
                 add_agent_option(p, f, d, at, "lanplus", "1");
-        else if (!is_in_comma_list(name, "interface,passwd_method"))
+        else if (!text_list_contains("interface,passwd_method", name))
                 add_agent_option(p, f, d, at, name, value);
 }
 
@@ -432,14 +426,14 @@ static void convert_device_parameter(struct pcm_importer *p, struct import_item 
                                      const struct stonith_device *d, const struct directive *pair)
 {
         const char *name = element_attribute(pair, "name"), *value = element_attribute(pair, "value");
-        bool action = is_in_comma_list(name, "action,option,pcmk_reboot_action");
+        bool action = text_list_contains("action,option,pcmk_reboot_action", name);
 
         if (!*name || pcm_is_legacy_meta_attribute(name) || strcasecmp(value, "dynamic") == 0 ||
-            (action && is_in_comma_list(value, "off,reboot")) ||
-            (!d->is_glue_plugin && is_in_comma_list(name, "hostlist,hostname")) ||
-            is_in_comma_list(
-                    name,
-                    "pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout"))
+            (action && text_list_contains("off,reboot", value)) ||
+            (!d->is_glue_plugin && text_list_contains("hostlist,hostname", name)) ||
+            text_list_contains(
+                    "pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout",
+                    name))
                 return;
         if (text_starts_with(name, "pcmk_") || action)
                 import_add_remark(
@@ -466,9 +460,9 @@ static bool convert_unfencing(struct pcm_importer *p, struct import_item *f, con
         const char *provides = pcm_meta_attribute(p, m, "provides");
         bool asked = provides && strcmp(provides, "unfencing") == 0;
         bool possible = !d->is_glue_plugin && !fence_agent_is_bmc(d->agent) &&
-                        !is_in_comma_list(d->agent, "fence_kdump,fence_heuristics_ping,fence_ovh");
+                        !text_list_contains("fence_kdump,fence_heuristics_ping,fence_ovh", d->agent);
 
-        if (possible && (asked || is_in_comma_list(d->agent, "fence_scsi,fence_mpath"))) {
+        if (possible && (asked || text_list_contains("fence_scsi,fence_mpath", d->agent))) {
                 p->has_unfencing = true;
                 import_add_remark(
                         p->im, REMARK_CHANGED, d->element->location,
@@ -499,13 +493,11 @@ static void convert_fence_action(struct pcm_importer *p, struct import_item *f,
         bool off = convert_unfencing(p, f, d, m);
 
         for (size_t i = 0; i < ARRAY_SIZE(actions); i++)
-                off |= actions[i] && is_in_comma_list(actions[i], "off,poweroff");
+                off |= actions[i] && text_list_contains("off,poweroff", actions[i]);
         if (off)
                 import_set_value(p->im, f, "action", "off");
-        if (is_in_comma_list(
-                    d->agent,
-                    /* These agents have no status action, so haven cannot confirm that the node is off. */
-                    "fence_kdump,fence_heuristics_ping,fence_ovh"))
+        /* These agents have no status action, so haven cannot confirm that the node is off. */
+        if (text_list_contains("fence_kdump,fence_heuristics_ping,fence_ovh", d->agent))
                 import_set_value(p->im, f, "confirm", "no");
         timeout = timeout ? timeout : element_parameter(d->element, "pcmk_reboot_timeout");
         timeout = pcm_convert_duration(p->im, timeout ? timeout : pcm_fencing_property(p, "timeout"));
@@ -559,7 +551,7 @@ static void add_device_sections(struct pcm_importer *p, const struct stonith_dev
                                 const struct pcm_member *m)
 {
         const char *argument = element_parameter(d->element, "pcmk_host_argument");
-        bool each = argument && !is_in_comma_list(argument, "port,plug,none");
+        bool each = argument && !text_list_contains("port,plug,none", argument);
 
         for (int level = 1; level <= FENCING_LEVEL_MAX; level++) {
                 unsigned nodes = 0;
