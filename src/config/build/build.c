@@ -36,7 +36,6 @@ static void apply_timing_profile(const struct config_entry *cluster, struct conf
 static void build_cluster(struct config_tree *t, struct config *c)
 {
         const struct config_entry *cluster = config_entry_find(t->root, "cluster");
-        struct setting_target to = {.object = c, .config = c};
 
         if (!cluster) {
                 if (!t->incomplete)
@@ -45,7 +44,7 @@ static void build_cluster(struct config_tree *t, struct config *c)
                                 "the cluster section is missing; add cluster NAME { key = /etc/haven/key }");
         } else {
                 config_parse_section_name(t, cluster, c->cluster, sizeof(c->cluster));
-                config_build_settings(t, cluster, "cluster", NULL, &to);
+                config_build_settings(t, cluster, "cluster", NULL, c, c);
         }
         apply_timing_profile(cluster, c);
 }
@@ -129,7 +128,6 @@ static void build_checks(struct config_tree *t, const struct config_entry *e, st
 static void build_node(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
         struct config_node *n = &c->node[c->node_count];
-        struct setting_target to = {.object = n, .config = c};
 
         if (e->title && config_find_node(c, e->title) >= 0) {
                 config_report_duplicate(t, e, e->title, c->node[config_find_node(c, e->title)].place,
@@ -138,7 +136,7 @@ static void build_node(struct config_tree *t, const struct config_entry *e, stru
         }
         n->place = e->place;
         config_parse_section_name(t, e, n->name, sizeof(n->name));
-        config_build_settings(t, e, "node", NULL, &to);
+        config_build_settings(t, e, "node", NULL, n, c);
         if (!config_entry_find(e, "address") && !config_entry_find(e, "multicast") &&
             !config_entry_find(e, "broadcast") && !config_entry_find(e, "serial") && !t->incomplete)
                 config_error(t, e->place,
@@ -161,8 +159,6 @@ static int parse_arbiter_type(const char *word)
 
 static void build_arbiter(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
-        struct setting_target to = {.object = &c->arbiter, .config = c};
-
         if (c->arbiter.place.line) {
                 config_report_duplicate(t, e, config_arbiter_type_name(c->arbiter.type), c->arbiter.place,
                                         "a cluster can have only one arbiter; remove one of the "
@@ -179,7 +175,7 @@ static void build_arbiter(struct config_tree *t, const struct config_entry *e, s
                 return;
         }
         c->arbiter.type = (enum arbiter_type)kind;
-        config_build_settings(t, e, "arbiter", e->title, &to);
+        config_build_settings(t, e, "arbiter", e->title, &c->arbiter, c);
 }
 
 static void build_resource(struct config_tree *t, const struct config_entry *e, enum resource_type_id kind,
@@ -187,7 +183,6 @@ static void build_resource(struct config_tree *t, const struct config_entry *e, 
 {
         const struct resource_type *type = resource_types[kind];
         struct config_resource *r = &g->resource[g->resource_count];
-        struct setting_target to = {.object = r, .config = c};
 
         for (size_t i = 0; i < g->resource_count; i++)
                 if (e->title && g->resource[i].kind == kind && strcmp(g->resource[i].name, e->title) == 0) {
@@ -205,7 +200,7 @@ static void build_resource(struct config_tree *t, const struct config_entry *e, 
         if (type->build)
                 type->build(t, e, r, g, c);
         else
-                config_build_settings(t, e, e->keyword, NULL, &to);
+                config_build_settings(t, e, e->keyword, NULL, r, c);
         if (type->finish)
                 type->finish(r);
         g->resource_count++;
@@ -233,7 +228,6 @@ static void report_unknown_check_type(struct config_tree *t, const struct config
 bool config_build_check(struct config_tree *t, const struct config_entry *e, struct config_check *check,
                         struct config *c)
 {
-        struct setting_target to = {.object = check, .config = c};
         enum check_type kind;
         uint8_t bytes[CHECK_ENCODED_MAX];
         size_t common_size;
@@ -244,7 +238,7 @@ bool config_build_check(struct config_tree *t, const struct config_entry *e, str
         }
         check->type = kind;
         check->place = e->place;
-        config_build_settings(t, e, "check", e->title, &to);
+        config_build_settings(t, e, "check", e->title, check, c);
         if (!config_entry_find(e, "timeout"))
                 check->timeout = span_min(check->timeout, check->interval);
         if (!config_entry_find(e, "quick"))
@@ -288,7 +282,6 @@ static void add_restart_with_ordering(struct config_group *g)
 static void build_group(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
         struct config_group *g = &c->group[c->group_count];
-        struct setting_target to = {.object = g, .config = c};
 
         if (e->title && config_find_group(c, e->title) >= 0) {
                 config_report_duplicate(t, e, e->title, c->group[config_find_group(c, e->title)].place,
@@ -299,7 +292,7 @@ static void build_group(struct config_tree *t, const struct config_entry *e, str
         g->place = e->place;
         config_parse_section_name(t, e, g->name, sizeof(g->name));
         g->id = text_hash(g->name);
-        config_build_settings(t, e, "group", NULL, &to);
+        config_build_settings(t, e, "group", NULL, g, c);
         config_apply_node_conditions(t, e, c, g);
         add_restart_with_ordering(g);
         g->resource = config_xcalloc(e->child_count + 1, sizeof(*g->resource));
@@ -325,8 +318,6 @@ static void build_group(struct config_tree *t, const struct config_entry *e, str
 
 static void build_watchdog(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
-        struct setting_target to = {.object = &c->watchdog, .config = c};
-
         if (c->watchdog.present) {
                 config_error(
                         t, e->place,
@@ -339,13 +330,11 @@ static void build_watchdog(struct config_tree *t, const struct config_entry *e, 
                 config_error(t, e->place, "the watchdog section cannot have a name; write watchdog { ... }");
         c->watchdog.present = true;
         c->watchdog.place = e->place;
-        config_build_settings(t, e, "watchdog", NULL, &to);
+        config_build_settings(t, e, "watchdog", NULL, &c->watchdog, c);
 }
 
 static void build_web(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
-        struct setting_target to = {.object = &c->web, .config = c};
-
         if (c->web.present) {
                 config_error(t, e->place,
                              "a web section is already defined on line %d; merge the two web sections, and "
@@ -357,7 +346,7 @@ static void build_web(struct config_tree *t, const struct config_entry *e, struc
                 config_error(t, e->place, "the web section cannot have a name; write web { ... }");
         c->web.present = true;
         c->web.place = e->place;
-        config_build_settings(t, e, "web", NULL, &to);
+        config_build_settings(t, e, "web", NULL, &c->web, c);
         if (c->web.address_count == 0)
                 ip_parse("127.0.0.1", &c->web.address[c->web.address_count++]);
 }
@@ -365,7 +354,6 @@ static void build_web(struct config_tree *t, const struct config_entry *e, struc
 static void build_fence(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
         struct config_fence *f = &c->fence[c->fence_count];
-        struct setting_target to = {.object = f, .config = c};
 
         for (size_t i = 0; i < c->fence_count; i++)
                 if (e->title && strcmp(c->fence[i].name, e->title) == 0) {
@@ -375,7 +363,7 @@ static void build_fence(struct config_tree *t, const struct config_entry *e, str
                 }
         f->place = e->place;
         config_parse_section_name(t, e, f->name, sizeof(f->name));
-        config_build_settings(t, e, "fence", NULL, &to);
+        config_build_settings(t, e, "fence", NULL, f, c);
         c->fence_count++;
 }
 

@@ -4,11 +4,11 @@
 #include "config/schema/schema.h"
 
 /* Defined in settings.c. */
-/* Stores the settings of one section in the struct that `to` refers to, and applies the defaults. The caller
+/* Stores the settings of one section in `object`, a struct within `c`, and applies the defaults. The caller
  * handles nested sections. `name` and `kind` select the rows of the settings table, for example "check" and
  * "tcp"; `kind` may be NULL. */
 void config_build_settings(struct config_tree *t, const struct config_entry *section, const char *name,
-                           const char *kind, const struct setting_target *to);
+                           const char *kind, void *object, const struct config *c);
 /* Returns the row of the settings table, or NULL. */
 const struct config_setting *config_find_setting(const char *section, const char *kind, const char *name);
 /* Copies the section's title to `name` and validates it. An invalid name is stored too, so that references to

@@ -26,7 +26,6 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
                               struct config *c)
 {
         struct config_real_server *r = &p->server[p->server_count];
-        struct setting_target to = {.object = r, .config = c};
 
         r->place = e->place;
         if (!e->title || ip_parse_endpoint(e->title, &r->ip, &r->port) < 0) {
@@ -43,7 +42,7 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
                                                 "remove one of the two definitions");
                         return;
                 }
-        config_build_settings(t, e, "real", NULL, &to);
+        config_build_settings(t, e, "real", NULL, r, c);
         /* The server inherits from its pool every setting that it does not set itself. */
         const struct config_real_server own = *r;
         *r = p->server_defaults;
@@ -127,7 +126,6 @@ static void build_pool(struct config_tree *t, const struct config_entry *e, stru
                        struct config *c)
 {
         struct config_pool *p = &d->pool[d->pool_count];
-        struct setting_target to = {.object = &p->server_defaults, .config = c};
 
         for (size_t i = 0; i < d->pool_count; i++)
                 if (e->title && strcmp(d->pool[i].name, e->title) == 0) {
@@ -138,7 +136,7 @@ static void build_pool(struct config_tree *t, const struct config_entry *e, stru
         d->pool_count++;
         p->place = e->place;
         config_parse_section_name(t, e, p->name, sizeof(p->name));
-        config_build_settings(t, e, "pool", NULL, &to);
+        config_build_settings(t, e, "pool", NULL, &p->server_defaults, c);
         p->server = config_xcalloc(e->child_count + 1, sizeof(*p->server));
         p->check = config_xcalloc(e->child_count + 1, sizeof(*p->check));
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
@@ -195,7 +193,6 @@ static void build_virtual_service(struct config_tree *t, const struct config_ent
                                   struct config_director *d, struct config *c)
 {
         struct config_virtual_service *v = &d->virtual[d->virtual_count];
-        struct setting_target to = {.object = v, .config = c};
         const char *title = e->title ? e->title : "";
 
         v->place = e->place;
@@ -211,7 +208,7 @@ static void build_virtual_service(struct config_tree *t, const struct config_ent
                 return;
         }
         d->virtual_count++;
-        config_build_settings(t, e, "virtual", NULL, &to);
+        config_build_settings(t, e, "virtual", NULL, v, c);
         /* The default scheduler is wlc (weighted least connections). The nftables backend lacks connection
          * counts, and uses wrr (weighted round robin). */
         if (!config_entry_find(e, "scheduler"))
@@ -234,13 +231,12 @@ void config_build_director(struct config_tree *t, const struct config_entry *e, 
                            const struct config_group *g, struct config *c)
 {
         struct config_director *d = config_xcalloc(1, sizeof(*d));
-        struct setting_target to = {.object = d, .config = c};
 
         static_assert(ARRAY_SIZE(d->node_id) == NODES_MAX, "one for each node of a group");
         r->director = d;
         for (size_t i = 0; i < g->node_count; i++)
                 d->node_id[d->node_count++] = c->node[g->node[i]].id;
-        config_build_settings(t, e, "director", NULL, &to);
+        config_build_settings(t, e, "director", NULL, d, c);
         d->pool = config_xcalloc(e->child_count + 1, sizeof(*d->pool));
         d->virtual = config_xcalloc(e->child_count + 1, sizeof(*d->virtual));
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {

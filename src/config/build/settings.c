@@ -184,8 +184,9 @@ static bool section_takes_parameters(const char *section)
 }
 
 void config_build_settings(struct config_tree *t, const struct config_entry *section, const char *name,
-                           const char *kind, const struct setting_target *to)
+                           const char *kind, void *object, const struct config *c)
 {
+        const struct setting_target *to = &(struct setting_target){.object = object, .config = c};
         const char *inside[SECTION_SETTINGS_MAX];
         size_t sections = schema_list_subsections(name, inside);
         const struct config_setting *setting;
@@ -222,7 +223,7 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
                                      "%s is already set on line %d; remove one of the two settings",
                                      e->keyword, config_entry_find(section, e->keyword)->place.line);
                 else if (is_parameter && !setting)
-                        resource_type_of(to->object)->add_parameter(t, e, to->object);
+                        resource_type_of(object)->add_parameter(t, e, object);
         }
 }
 

@@ -208,7 +208,6 @@ static void build_watch_service(struct config_tree *t, const struct config_entry
                                 struct config *c)
 {
         struct config_service *s = &w->service[w->service_count];
-        struct setting_target to = {.object = s, .config = c};
 
         for (size_t i = 0; i < w->service_count; i++)
                 if (e->title && strcmp(w->service[i].name, e->title) == 0) {
@@ -219,7 +218,7 @@ static void build_watch_service(struct config_tree *t, const struct config_entry
         w->service_count++;
         s->place = e->place;
         config_parse_section_name(t, e, s->name, sizeof(s->name));
-        config_build_settings(t, e, "watch service", NULL, &to);
+        config_build_settings(t, e, "watch service", NULL, s, c);
         s->check = config_xcalloc(e->child_count + 1, sizeof(*s->check));
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *child = e->child[i];
@@ -249,7 +248,6 @@ static int compare_services_by_name(const void *a, const void *b)
 void config_build_watch(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
         struct config_watch *w = &c->watch[c->watch_count];
-        struct setting_target to = {.object = w, .config = c};
 
         if (e->title && config_find_watch(c, e->title) >= 0) {
                 config_report_duplicate(t, e, e->title, c->watch[config_find_watch(c, e->title)].place,
@@ -259,7 +257,7 @@ void config_build_watch(struct config_tree *t, const struct config_entry *e, str
         c->watch_count++;
         w->place = e->place;
         config_parse_section_name(t, e, w->name, sizeof(w->name));
-        config_build_settings(t, e, "watch", NULL, &to);
+        config_build_settings(t, e, "watch", NULL, w, c);
         while (w->host && w->host[w->host_count])
                 w->host_count++;
         w->service = config_xcalloc(e->child_count + 1, sizeof(*w->service));
@@ -295,7 +293,6 @@ static int parse_alert_type(const char *word)
 void config_build_alert(struct config_tree *t, const struct config_entry *e, struct config *c)
 {
         struct config_alert *a = &c->alert[c->alert_count];
-        struct setting_target to = {.object = a, .config = c};
         int kind = parse_alert_type(e->title ? e->title : "");
 
         if (kind < 0) {
@@ -305,7 +302,7 @@ void config_build_alert(struct config_tree *t, const struct config_entry *e, str
         }
         a->type = (enum alert_type)kind;
         a->place = e->place;
-        config_build_settings(t, e, "alert", e->title, &to);
+        config_build_settings(t, e, "alert", e->title, a, c);
         if (!config_entry_find(e, "on"))
                 a->on = ALERT_DEFAULT_EVENTS;
         for (size_t i = 0; a->name[0] && i < c->alert_count; i++)

@@ -12,13 +12,14 @@
 #include <assert.h>
 #include <string.h>
 
-void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
+void config_print_settings(const char *section, const char *kind, const void *object, const struct config *c,
                            const char *indent, FILE *to)
 {
+        const struct setting_target from = {.object = (void *)object, .config = c};
         const struct config_setting *setting;
 
         for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));) {
-                auto_free char *text = config_format_setting(setting, from);
+                auto_free char *text = config_format_setting(setting, &from);
                 if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
                         fprintf(to, "%s%s = %s\n", indent, setting->name, text);
         }
@@ -27,42 +28,36 @@ void config_print_settings(const char *section, const char *kind, const struct s
 static void print_checks(const struct config *c, const struct config_check *check, size_t count, FILE *to)
 {
         for (size_t i = 0; i < count; i++) {
-                struct setting_target from = {.object = (void *)&check[i], .config = c};
                 const char *kind = config_check_type_name(check[i].type);
 
                 fprintf(to, "    check %s {\n", kind);
-                config_print_settings("check", kind, &from, "        ", to);
+                config_print_settings("check", kind, &check[i], c, "        ", to);
                 fputs("    }\n", to);
         }
 }
 
 static void print_node(const struct config *c, const struct config_node *n, FILE *to)
 {
-        struct setting_target from = {.object = (void *)n, .config = c};
-
         fprintf(to, "node %s {\n", n->name);
-        config_print_settings("node", NULL, &from, "    ", to);
+        config_print_settings("node", NULL, n, c, "    ", to);
         print_checks(c, n->check, n->check_count, to);
         fputs("}\n", to);
 }
 
 static void print_group(const struct config *c, const struct config_group *g, FILE *to)
 {
-        struct setting_target from = {.object = (void *)g, .config = c};
-
         fprintf(to, "\ngroup %s {\n", g->name);
-        config_print_settings("group", NULL, &from, "    ", to);
+        config_print_settings("group", NULL, g, c, "    ", to);
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 const char *kind = config_resource_type_name(r->kind);
-                from.object = (void *)r;
                 fprintf(to, "    %s ", kind);
                 config_print_quoted(r->name, to);
                 fputs(" {\n", to);
                 if (resource_type_of(r)->print)
                         resource_type_of(r)->print(c, r, to);
                 else
-                        config_print_settings(kind, NULL, &from, "        ", to);
+                        config_print_settings(kind, NULL, r, c, "        ", to);
                 fputs("    }\n", to);
         }
         print_checks(c, g->check, g->check_count, to);
@@ -71,10 +66,8 @@ static void print_group(const struct config *c, const struct config_group *g, FI
 
 static void print_service(const struct config *c, const struct config_service *s, FILE *to)
 {
-        struct setting_target from = {.object = (void *)s, .config = c};
-
         fprintf(to, "    service %s {\n", s->name);
-        config_print_settings("watch service", NULL, &from, "        ", to);
+        config_print_settings("watch service", NULL, s, c, "        ", to);
         for (size_t i = 0; i < s->check_count; i++) {
                 fprintf(to, "        check %s {\n", config_check_type_name(s->check[i].type));
                 for (const char *line = s->check[i].text; line && *line; line += strcspn(line, "\n") + 1)
@@ -86,10 +79,8 @@ static void print_service(const struct config *c, const struct config_service *s
 
 static void print_watch(const struct config *c, const struct config_watch *w, FILE *to)
 {
-        struct setting_target from = {.object = (void *)w, .config = c};
-
         fprintf(to, "\nwatch %s {\n", w->name);
-        config_print_settings("watch", NULL, &from, "    ", to);
+        config_print_settings("watch", NULL, w, c, "    ", to);
         for (size_t i = 0; i < w->service_count; i++)
                 print_service(c, &w->service[i], to);
         fputs("}\n", to);
@@ -100,10 +91,8 @@ static void print_watch(const struct config *c, const struct config_watch *w, FI
 static void print_section(const struct config *c, const char *section, const char *kind, const char *title,
                           const void *object, FILE *to)
 {
-        struct setting_target from = {.object = (void *)object, .config = c};
-
         fprintf(to, "%s%s%s {\n", section, title ? " " : "", title ? title : "");
-        config_print_settings(section, kind, &from, "    ", to);
+        config_print_settings(section, kind, object, c, "    ", to);
         fputs("}\n", to);
 }
 
@@ -152,16 +141,13 @@ char *config_reparsable_text(const struct config *c)
 
 void config_print_pool(const struct config *c, const struct config_pool *p, FILE *to)
 {
-        struct setting_target from = {.object = (void *)&p->server_defaults, .config = c};
-
         fprintf(to, "        pool %s {\n", p->name);
-        config_print_settings("pool", NULL, &from, "            ", to);
+        config_print_settings("pool", NULL, &p->server_defaults, c, "            ", to);
         for (size_t i = 0; i < p->server_count; i++) {
-                from.object = &p->server[i];
                 fputs("            real ", to);
                 config_print_quoted(p->server[i].name, to);
                 fputs(" {\n", to);
-                config_print_settings("real", NULL, &from, "                ", to);
+                config_print_settings("real", NULL, &p->server[i], c, "                ", to);
                 fputs("            }\n", to);
         }
         for (size_t i = 0; i < p->check_count; i++) {
@@ -175,20 +161,16 @@ void config_print_pool(const struct config *c, const struct config_pool *p, FILE
 
 void config_print_virtual_service(const struct config *c, const struct config_virtual_service *v, FILE *to)
 {
-        struct setting_target from = {.object = (void *)v, .config = c};
-
         fputs("        virtual ", to);
         config_print_quoted(v->name, to);
         fputs(" {\n", to);
-        config_print_settings("virtual", NULL, &from, "            ", to);
+        config_print_settings("virtual", NULL, v, c, "            ", to);
         fputs("        }\n", to);
 }
 
 void config_print_director(const struct config *c, const struct config_director *d, FILE *to)
 {
-        struct setting_target from = {.object = (void *)d, .config = c};
-
-        config_print_settings("director", NULL, &from, "        ", to);
+        config_print_settings("director", NULL, d, c, "        ", to);
         for (size_t i = 0; i < d->pool_count; i++)
                 config_print_pool(c, &d->pool[i], to);
         for (size_t i = 0; i < d->virtual_count; i++)

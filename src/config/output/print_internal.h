@@ -4,7 +4,7 @@
 #include "config/schema/schema.h"
 
 /* Prints every setting of the section, including defaults. Settings with an empty value are omitted. */
-void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
+void config_print_settings(const char *section, const char *kind, const void *object, const struct config *c,
                            const char *indent, FILE *to);
 /* These three functions print with the indentation that applies inside a director section. */
 void config_print_director(const struct config *c, const struct config_director *d, FILE *to);

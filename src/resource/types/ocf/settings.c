@@ -70,9 +70,7 @@ static void mount_point(const struct config_resource *r, char path[static RESOUR
 
 static void print(const struct config *c, const struct config_resource *r, FILE *to)
 {
-        struct setting_target from = {.object = (void *)r, .config = c};
-
-        config_print_settings("ocf", NULL, &from, "        ", to);
+        config_print_settings("ocf", NULL, r, c, "        ", to);
         config_ocf_print_parameters(r, "        ", to);
 }
 

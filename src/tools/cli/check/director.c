@@ -48,13 +48,11 @@ bool cli_check_director_files(const struct config *c)
 static const struct config_real_server *find_nat_real_server(const struct config_director *d,
                                                              sa_family_t family)
 {
-        char text[IP_TEXT_SIZE];
-
         for (size_t p = 0; p < d->pool_count; p++)
                 for (size_t i = 0; i < d->pool[p].server_count; i++) {
                         const struct config_real_server *r = &d->pool[p].server[i];
                         if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
-                            !cli_is_local_address(ip_format(&r->ip, text)))
+                            !cli_is_local_address(&r->ip))
                                 return r;
                 }
         return NULL;

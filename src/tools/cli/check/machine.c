@@ -105,11 +105,9 @@ struct ping_test {
  * would not show whether the cluster's nodes can reach the ping targets. */
 static bool is_cluster_node(const struct config *c, int self)
 {
-        char text[IP_TEXT_SIZE];
-
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
                 const struct ip *own = config_link_local_ip(c, l, self);
-                if (own && !ip_is_loopback(own) && cli_is_local_address(ip_format(own, text)))
+                if (own && !ip_is_loopback(own) && cli_is_local_address(own))
                         return true;
         }
         return false;
@@ -393,11 +391,11 @@ static void check_heartbeat_addresses(const struct config *c, int self)
 
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
                 const struct ip *own = config_link_local_ip(c, l, self);
-                if (own && !cli_is_local_address(ip_format(own, text)))
+                if (own && !cli_is_local_address(own))
                         fprintf(stderr,
                                 "on this machine: node %s: address %s is not configured on any interface; add the "
                                 "address to an interface, or correct the node section\n",
-                                c->node[self].name, text);
+                                c->node[self].name, ip_format(own, text));
         }
 }
 
@@ -410,7 +408,7 @@ static void check_resource_on_node(const struct config_node *n, const struct con
         const struct ip *own = config_node_local_ip(n);
         char text[IP_TEXT_SIZE], obstacle[OBSTACLE_TEXT_SIZE];
 
-        if (cli_find_missing_device(n, g, r, own && cli_is_local_address(ip_format(own, text)), obstacle))
+        if (cli_find_missing_device(n, g, r, own && cli_is_local_address(own), obstacle))
                 fprintf(stderr, "on this machine: group %s: %s %s: %s\n", g->name, kind, r->name, obstacle);
         if (r->kind == RESOURCE_DRBD && r->drbd.link > 1 && (size_t)r->drbd.link <= n->address_count)
                 own = config_local_ip(n, &n->address[r->drbd.link - 1]);

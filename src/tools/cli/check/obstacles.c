@@ -56,19 +56,19 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
         return true;
 }
 
-bool cli_is_local_address(const char *address)
+bool cli_is_local_address(const struct ip *address)
 {
         struct ifaddrs *all = NULL;
-        struct ip wanted, ip;
+        struct ip ip;
         bool own = false;
 
-        if (ip_parse(address, &wanted) != 0 || getifaddrs(&all) != 0)
+        if (getifaddrs(&all) != 0)
                 return false;
         for (const struct ifaddrs *i = all; i && !own; i = i->ifa_next) {
                 if (!i->ifa_addr || (i->ifa_addr->sa_family != AF_INET && i->ifa_addr->sa_family != AF_INET6))
                         continue;
                 ip_from_sockaddr(i->ifa_addr, &ip);
-                own = ip_equal(&ip, &wanted);
+                own = ip_equal(&ip, address);
         }
         freeifaddrs(all);
         return own;

@@ -21,4 +21,4 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
  * valid until the next call. */
 const char *cli_get_unit_property(const char *properties, const char *name);
 /* Returns true if `address` is assigned to an interface of this machine. */
-bool cli_is_local_address(const char *address);
+bool cli_is_local_address(const struct ip *address);

@@ -135,22 +135,19 @@ static void *client_thread_main(void *user)
         return NULL;
 }
 
-/* Starts a client that connects to `address` and `port`. `address` must be numeric, and must have passed
+/* Starts a client that connects to `address` and `port`. `address` must have passed
  * cli_is_local_address(). havend may run in another network namespace than the caller, in whose network the
  * virtual IP could belong to an unrelated host. Port 0 means that the port of the service is unknown. The
  * client then tests only whether some node has the address, so a refused connection also counts as a
- * response. Returns NULL if the address is invalid or the thread cannot be created. */
-static struct drill_client *drill_client_new(const char *address, int port)
+ * response. Returns NULL if the thread cannot be created. */
+static struct drill_client *drill_client_new(const struct ip *address, int port)
 {
         struct drill_client *c = calloc(1, sizeof(*c));
-        struct ip ip;
 
-        if (!c || ip_parse(address, &ip) != 0) {
-                free(c);
+        if (!c)
                 return NULL;
-        }
         c->accept_refusal = port == 0;
-        c->size = ip_to_sockaddr(&ip, (uint16_t)(port ? port : DISCARD_PORT), &c->address);
+        c->size = ip_to_sockaddr(address, (uint16_t)(port ? port : DISCARD_PORT), &c->address);
         pthread_mutex_init(&c->lock, NULL);
         if (pthread_create(&c->thread, NULL, client_thread_main, c) != 0) {
                 free(c);
@@ -262,19 +259,20 @@ static enum cli_status start_test_client(struct drill_context *d, const char *ta
 {
         instant until = instant_add(instant_now(), FIRST_RESPONSE_TIMEOUT);
         char address[64];
+        struct ip ip;
         int port = 0;
 
         if (sscanf(target, "%63s %d", address, &port) != 2 || strcmp(address, "none") == 0)
                 return cli_fail("group %s has no virtual IP, which 'haven drill' needs to measure the outage",
                                 d->group);
-        if (!cli_is_local_address(address))
+        if (ip_parse(address, &ip) != 0 || !cli_is_local_address(&ip))
                 return cli_fail(
                         "%s is not an address of this machine; run 'haven drill' on %s, in the network "
                         "namespace of havend",
                         address, d->from);
         if (d->port)
                 port = d->port;
-        d->client = drill_client_new(address, port);
+        d->client = drill_client_new(&ip, port);
         while (d->client && !drill_client_has_response(d->client) && instant_before(instant_now(), until))
                 usleep(20000);
         if (d->client && drill_client_has_response(d->client))
