@@ -42,10 +42,7 @@ static json_t *run_json_command(struct bgp_query *q, const char *command)
  * has not accepted the family, so the peer state "NoNeg" must be ruled out too. */
 static bool is_established(const json_t *peer)
 {
-        const char *state = json_string_value(json_object_get(peer, "state"));
-        const char *detail = json_string_value(json_object_get(peer, "peerState"));
-
-        return state && strcmp(state, "Established") == 0 && !(detail && strcmp(detail, "NoNeg") == 0);
+        return json_has_string(peer, "state", "Established") && !json_has_string(peer, "peerState", "NoNeg");
 }
 
 static bool query_sessions(struct bgp_query *q)
@@ -59,11 +56,10 @@ static bool query_sessions(struct bgp_query *q)
 
                 text_format(command, sizeof(command), "show bgp %s unicast summary json",
                             family_names[family]);
-                json_t *summary = run_json_command(q, command);
+                json_auto_t *summary = run_json_command(q, command);
                 good = summary != NULL;
                 json_object_foreach(json_object_get(summary, "peers"), name, peer) good =
                         good && bgp_query_add_session(q, name, family, is_established(peer));
-                json_decref(summary);
         }
         return good;
 }
@@ -87,7 +83,7 @@ static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
 
         text_format(command, sizeof(command), "show bgp %s unicast %s/%zu json",
                     family_names[bgp_family_index(ip)], ip_format(ip, text), 8 * ip_size(ip));
-        json_t *reply = run_json_command(q, command);
+        json_auto_t *reply = run_json_command(q, command);
         if (!reply)
                 return false;
         const json_t *path = find_local_best_path(reply), *peers = json_object_get(reply, "advertisedTo");
@@ -97,7 +93,6 @@ static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
                 ret_export->sessions += s->established && s->family == bgp_family_index(ip) &&
                                         json_object_get(peers, s->name);
         ret_export->wrong_med = json_get_integer(path, "metric") != med;
-        json_decref(reply);
         return true;
 }
 

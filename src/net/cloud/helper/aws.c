@@ -85,19 +85,15 @@ static bool fetch_role_credentials(struct cloud_job *j)
         text_format(path, sizeof(path), "iam/security-credentials/%s", role);
         if (!get_metadata(j, path, "the credentials of the IAM role", text, sizeof(text)))
                 return false;
-        json_t *json = json_loads(text, 0, NULL);
+        json_auto_t *json = json_loads(text, 0, NULL);
         const char *key_id = json_get_string(json, "AccessKeyId"),
                    *key = json_get_string(json, "SecretAccessKey");
-        bool complete = key_id[0] && key[0];
-        if (complete) {
-                text_copy(j->session->key_id, sizeof(j->session->key_id), key_id);
-                text_copy(j->session->key, sizeof(j->session->key), key);
-                text_copy(j->session->token, sizeof(j->session->token), json_get_string(json, "Token"));
-        }
-        json_decref(json);
-        if (!complete)
+        if (!key_id[0] || !key[0])
                 return cloud_job_fail(j, CLOUD_REFUSED,
                                       "the metadata service has no credentials for the IAM role %s", role);
+        text_copy(j->session->key_id, sizeof(j->session->key_id), key_id);
+        text_copy(j->session->key, sizeof(j->session->key), key);
+        text_copy(j->session->token, sizeof(j->session->token), json_get_string(json, "Token"));
         redact_add_secret(j->session->key, strlen(j->session->key));
         redact_add_secret(j->session->token, strlen(j->session->token));
         aws_session.key_due = instant_add(instant_now(), CREDENTIALS_REFRESH_INTERVAL);
@@ -418,7 +414,7 @@ static bool route_read_assignment(struct cloud_job *j)
 
         if (!find_own_interface(j))
                 return false;
-        json_t *tables = describe_route_tables(j, "", "RouteTableId");
+        json_auto_t *tables = describe_route_tables(j, "", "RouteTableId");
         /* AWS refuses the whole request if one ID does not exist. A filter skips such an ID. */
         if (!tables && j->reply.calls > 0 && j->reply.result == CLOUD_REFUSED &&
             cloud_job_tolerate_failure(j))
@@ -433,9 +429,7 @@ static bool route_read_assignment(struct cloud_job *j)
                 else if (!holder || strcmp(holder, j->cache->own_id) == 0)
                         holder = active ? json_get_string(route, "networkInterfaceId") : "";
         }
-        bool ok = holder && cloud_job_tolerate_failure(j) && cloud_job_set_assigned_machine(j, holder);
-        json_decref(tables);
-        return ok;
+        return holder && cloud_job_tolerate_failure(j) && cloud_job_set_assigned_machine(j, holder);
 }
 
 static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *table)
@@ -450,10 +444,9 @@ static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *t
 
 static bool route_check_assignable(struct cloud_job *j)
 {
-        json_t *list = describe_own_interface(j);
+        json_auto_t *list = describe_own_interface(j);
         bool ok = strcmp(json_get_string(json_array_get(list, 0), "sourceDestCheck"), "false") == 0;
 
-        json_decref(list);
         if (!ok)
                 return cloud_job_fail(
                         j, CLOUD_REFUSED,

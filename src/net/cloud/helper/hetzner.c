@@ -7,6 +7,8 @@
 #include "base/text.h"
 #include "net/cloud/helper/http.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -17,9 +19,10 @@
 #define ACTION_TIMEOUT span_s(60)
 
 /* Makes an API call, and returns the response or NULL. Takes over the reference to `body`. */
-static json_t *call_api(struct cloud_job *j, const char *method, const char *path, json_t *body)
+static __attribute__((format(printf, 4, 5))) json_t *call_api(struct cloud_job *j, const char *method,
+                                                              json_t *body, const char *path_format, ...)
 {
-        char url[HTTP_URL_SIZE], token[CREDENTIALS_SIZE], bearer[HTTP_TOKEN_SIZE];
+        char path[PATH_SIZE], url[HTTP_URL_SIZE], token[CREDENTIALS_SIZE], bearer[HTTP_TOKEN_SIZE];
         struct http_request request = {.method = method,
                                        .url = url,
                                        .header = "Authorization",
@@ -27,7 +30,11 @@ static json_t *call_api(struct cloud_job *j, const char *method, const char *pat
                                        .assigns = method && strcmp(method, "POST") == 0};
         struct http_response response;
         json_t *json;
+        va_list args;
 
+        va_start(args, path_format);
+        vsnprintf(path, sizeof(path), path_format, args);
+        va_end(args);
         memcpy(token, j->credentials->text, sizeof(token));
         const char *why = secret_extract_first_line(token, j->credentials->size, sizeof(token));
         if (why) {
@@ -112,21 +119,18 @@ static bool record_api_action_status(struct cloud_job *j, json_t *json)
 static bool start_api_action(struct cloud_job *j, const char *path, json_t *body)
 {
         j->cache->action_began = instant_now();
-        return record_api_action_status(j, call_api(j, "POST", path, body));
+        return record_api_action_status(j, call_api(j, "POST", body, "%s", path));
 }
 
 /* Polls the background operation ("action") that this process has started at Hetzner, if any.
  * `j->cache->action` keeps its ID for as long as it is running. */
 static bool poll_running_api_action(struct cloud_job *j)
 {
-        char path[PATH_SIZE];
-
         if (span_between(j->cache->action_began, instant_now()).us > ACTION_TIMEOUT.us)
                 j->cache->action[0] = '\0';
         if (!j->cache->action[0])
                 return true;
-        text_format(path, sizeof(path), "/actions/%s", j->cache->action);
-        json_t *json = call_api(j, NULL, path, NULL);
+        json_t *json = call_api(j, NULL, NULL, "/actions/%s", j->cache->action);
         return json && record_api_action_status(j, json);
 }
 
@@ -138,14 +142,12 @@ typedef bool match_fn(struct cloud_job *j, const json_t *entry);
 static bool search_collection(struct cloud_job *j, const char *collection, match_fn *matches,
                               json_t **ret_entry)
 {
-        char path[PATH_SIZE];
         json_t *entry;
 
         *ret_entry = NULL;
         for (int page = 1; page <= PAGES_MAX; page++) {
-                text_format(path, sizeof(path), "/%s?page=%d&per_page=%d", collection, page,
-                            ENTRIES_PER_PAGE);
-                json_t *json = call_api(j, NULL, path, NULL);
+                json_auto_t *json = call_api(j, NULL, NULL, "/%s?page=%d&per_page=%d", collection, page,
+                                             ENTRIES_PER_PAGE);
                 const json_t *list = json_object_get(json, collection);
                 const json_t *pagination = json_object_get(json_object_get(json, "meta"), "pagination");
                 bool valid = json_is_array(list),
@@ -153,7 +155,6 @@ static bool search_collection(struct cloud_job *j, const char *collection, match
                 for (size_t i = 0; (entry = json_array_get(list, i)); i++)
                         if (!*ret_entry && matches(j, entry))
                                 *ret_entry = json_incref(entry);
-                json_decref(json);
                 if (!valid)
                         return cloud_job_fail(j, CLOUD_FAILED, "Hetzner Cloud sent no list of %s",
                                               collection);
@@ -181,14 +182,12 @@ static bool floating_ip_covers_address(struct cloud_job *j, const json_t *entry)
 /* Returns the floating IP's description, or NULL. */
 static json_t *get_floating_ip(struct cloud_job *j)
 {
-        char path[PATH_SIZE], id[PROVIDER_ID_SIZE];
+        char id[PROVIDER_ID_SIZE];
         json_t *entry = NULL;
 
         if (j->cache->address_id[0]) {
-                text_format(path, sizeof(path), "/floating_ips/%s", j->cache->address_id);
-                json_t *json = call_api(j, NULL, path, NULL);
+                json_auto_t *json = call_api(j, NULL, NULL, "/floating_ips/%s", j->cache->address_id);
                 entry = json_incref(json_object_get(json, "floating_ip"));
-                json_decref(json);
         } else if (search_collection(j, "floating_ips", floating_ip_covers_address, &entry) && !entry) {
                 cloud_job_fail(j, CLOUD_REFUSED,
                                "%s is not a floating IP of the token's Hetzner Cloud project", j->ip);
@@ -207,12 +206,11 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
                 return false;
         if (j->cache->action[0])
                 return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
-        json_t *entry = get_floating_ip(j);
+        json_auto_t *entry = get_floating_ip(j);
         if (!entry)
                 return false;
         bool blocked = json_get_bool(entry, "blocked");
         record_assigned_server(j, format_id_member(entry, "server", server));
-        json_decref(entry);
         return !blocked ||
                cloud_job_fail(j, CLOUD_REFUSED, "Hetzner Cloud has blocked the floating IP %s", j->ip);
 }
@@ -222,30 +220,23 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
 static bool check_primary_ip(struct cloud_job *j)
 {
         const char *family = strchr(j->ip, ':') ? "ipv6" : "ipv4";
-        char path[PATH_SIZE];
 
-        text_format(path, sizeof(path), "/servers/%s", j->cache->own_id);
-        json_t *json = call_api(j, NULL, path, NULL);
+        json_auto_t *json = call_api(j, NULL, NULL, "/servers/%s", j->cache->own_id);
         const json_t *addresses = json_object_get(json_object_get(json, "server"), "public_net");
-        bool ok = json &&
-                  (!json_is_null(json_object_get(addresses, family)) ||
-                   cloud_job_fail(j, CLOUD_REFUSED,
-                                  "this server has no primary IP of type %s, which a floating IP requires",
-                                  family));
-        json_decref(json);
-        return ok;
+        return json &&
+               (!json_is_null(json_object_get(addresses, family)) ||
+                cloud_job_fail(j, CLOUD_REFUSED,
+                               "this server has no primary IP of type %s, which a floating IP requires",
+                               family));
 }
 
 /* Tests that the API token has write access, by sending an empty update of the floating IP. */
 static bool floating_ip_check_assignable(struct cloud_job *j)
 {
-        char path[PATH_SIZE];
-
         if (!j->cache->has_primary_ip && !check_primary_ip(j))
                 return false;
         j->cache->has_primary_ip = 1;
-        text_format(path, sizeof(path), "/floating_ips/%s", j->cache->address_id);
-        json_auto_t *json = call_api(j, "PUT", path, json_object());
+        json_auto_t *json = call_api(j, "PUT", json_object(), "/floating_ips/%s", j->cache->address_id);
         return json != NULL;
 }
 
@@ -294,13 +285,13 @@ static bool server_has_alias_ip(struct cloud_job *j, const json_t *server)
  * the address's interface belongs. */
 static json_t *get_own_server(struct cloud_job *j)
 {
-        char path[PATH_SIZE], mac[CLOUD_MAC_TEXT_SIZE];
+        char mac[CLOUD_MAC_TEXT_SIZE];
         json_t *attachment;
 
         if (!find_own_server_id(j) || !cloud_job_get_mac(j, mac))
                 return NULL;
-        text_format(path, sizeof(path), "/servers/%s", j->cache->own_id);
-        json_t *json = call_api(j, NULL, path, NULL), *server = json_incref(json_object_get(json, "server"));
+        json_t *json = call_api(j, NULL, NULL, "/servers/%s", j->cache->own_id),
+               *server = json_incref(json_object_get(json, "server"));
         json_decref(json);
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
                 if (strcasecmp(json_get_string(attachment, "mac_address"), mac) == 0 &&
@@ -333,11 +324,10 @@ static bool alias_read_assignment(struct cloud_job *j)
                 return false;
         if (j->cache->action[0])
                 return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
-        json_t *server = get_alias_server_or_self(j);
+        json_auto_t *server = get_alias_server_or_self(j);
         if (!server)
                 return false;
         record_assigned_server(j, server_has_alias_ip(j, server) ? format_id_member(server, "id", id) : "");
-        json_decref(server);
         return true;
 }
 
@@ -358,12 +348,8 @@ static bool is_in_subnet(const struct cloud_job *j, const json_t *network)
  * address is in one of the subnets that the response lists. */
 static bool alias_check_assignable(struct cloud_job *j)
 {
-        char path[PATH_SIZE];
-
-        text_format(path, sizeof(path), "/networks/%s", j->cache->network);
-        json_t *json = call_api(j, "PUT", path, json_object());
+        json_auto_t *json = call_api(j, "PUT", json_object(), "/networks/%s", j->cache->network);
         bool ok = is_in_subnet(j, json_object_get(json, "network"));
-        json_decref(json);
         return ok || cloud_job_fail(j, CLOUD_REFUSED, "%s is in no subnet of the private network of %s",
                                     j->ip, j->vip->device);
 }

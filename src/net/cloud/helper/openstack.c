@@ -246,7 +246,7 @@ static bool is_routed(struct cloud_job *j, const char *status)
 
 static bool floating_ip_read_assignment(struct cloud_job *j)
 {
-        json_t *entries =
+        json_auto_t *entries =
                 find_own_port(j) ? list_collection(j, "floatingips", "floating_ip_address", j->ip) : NULL;
         const json_t *entry = json_array_get(entries, 0);
         bool ok = cloud_job_matches_address(j, json_get_string(entry, "floating_ip_address"))
@@ -258,7 +258,6 @@ static bool floating_ip_read_assignment(struct cloud_job *j)
 
         if (ok && !is_routed(j, json_get_string(entry, "status")))
                 cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, json_get_string(entry, "status"));
-        json_decref(entries);
         return ok;
 }
 
@@ -289,14 +288,11 @@ static bool floating_ip_assign(struct cloud_job *j)
         if (!j->cache->address_id[0] && !floating_ip_read_assignment(j))
                 return false;
         text_format(path, sizeof(path), "/floatingips/%s", j->cache->address_id);
-        json_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->cache->own_id, "fixed_ip_address",
-                                 j->cache->network);
-        json_t *json = body ? call_network_api(j, path, body) : NULL;
-        bool ok = json || cloud_job_fail(j, CLOUD_FAILED, "out of memory");
-        j->reply.accepted = ok;
-        json_decref(json);
-        json_decref(body);
-        return ok;
+        json_auto_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->cache->own_id,
+                                      "fixed_ip_address", j->cache->network);
+        json_auto_t *json = body ? call_network_api(j, path, body) : NULL;
+        j->reply.accepted = json || cloud_job_fail(j, CLOUD_FAILED, "out of memory");
+        return j->reply.accepted;
 }
 
 const struct cloud_provider_ops openstack_floating_ip_ops = {
