@@ -297,3 +297,16 @@ int disk_device_verify_header(const struct disk_device *device, const char *clus
                 snprintf(why, DISK_ERROR_SIZE, "has an invalid header: %s", disk_decode_result_text(is));
         return -EINVAL;
 }
+
+int disk_device_check_uuid(const struct disk_device *device, const struct disk_header *header)
+{
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        struct disk_header now;
+        int error = disk_device_read(device, 0, block, sizeof(block));
+
+        if (error)
+                return error;
+        if (disk_header_decode(block, &now) != DISK_OK || memcmp(now.uuid, header->uuid, DISK_UUID_SIZE) != 0)
+                return -ESTALE;
+        return 0;
+}

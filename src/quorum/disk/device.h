@@ -55,3 +55,6 @@ int disk_device_read_message(const struct disk_device *device, uint8_t from, uin
  * system" or "a partition table"). Returns false if the part of the device that haven could use is blank, or
  * if the device begins with an arbiter header, even a damaged one. Reads up to 10 MB and writes nothing. */
 bool disk_device_has_foreign_data(const struct disk_device *device, char what[static DISK_ERROR_SIZE]);
+/* Returns -ESTALE if the disk no longer has the UUID in `header`, and otherwise 0 or a read error. A
+ * reinitialized disk has lost the votes that were stored on it. */
+int disk_device_check_uuid(const struct disk_device *device, const struct disk_header *header);

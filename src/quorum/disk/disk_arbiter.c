@@ -42,7 +42,7 @@ struct disk {
 
         enum disk_phase phase;
         struct supervised helper; /* The haven-disk process, which performs the I/O. */
-        uv_timer_t *timer;
+        struct loop_timer *timer;
         uint32_t number; /* Sequence number of the current or last operation. */
         /* When the latest disk operation began or, before the first one, when haven-disk was started. */
         instant began;
@@ -86,19 +86,14 @@ static void set_disk_health(struct disk *d, enum disk_fault fault, const char *t
 
 static void disconnect_helper(struct disk *d)
 {
-        uv_timer_stop(d->timer);
+        loop_timer_cancel(d->timer);
         d->phase = DISK_NOT_RUNNING;
         d->number++;
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *user)
 {
-        schedule_next_operation(timer->data);
-}
-
-static void start_timer_ms(struct disk *d, uint64_t ms)
-{
-        uv_timer_start(d->timer, on_timer, ms, 0);
+        schedule_next_operation(user);
 }
 
 static void on_helper_exit(void *user, int status)
@@ -222,7 +217,7 @@ static void schedule_next_operation(struct disk *d)
                 for (uint8_t i = 0; i < d->setup.node_count; i++)
                         if (d->message_pending[i])
                                 due = instant_min(due, d->message_due);
-                start_timer_ms(d, (uint64_t)span_to_ms(span_between(now, due)));
+                loop_timer_start(d->timer, span_between(now, due), SPAN_ZERO);
                 return;
         }
         if (d->phase != DISK_BUSY)
@@ -232,7 +227,7 @@ static void schedule_next_operation(struct disk *d)
                          duration_format(span_s(span_between(d->began, now).us / 1000000), silent));
                 set_disk_health(d, DISK_FAULT_ACCESS, text);
         }
-        start_timer_ms(d, HANG_CHECK_INTERVAL_MS);
+        loop_timer_start(d->timer, span_ms(HANG_CHECK_INTERVAL_MS), SPAN_ZERO);
 }
 
 static void deliver_messages(struct disk *d)
@@ -429,11 +424,8 @@ static int allocate_resources(struct disk *d, uv_loop_t *loop)
         d->shared = mmap(NULL, sizeof(*d->shared), PROT_READ | PROT_WRITE, MAP_SHARED, d->memory_fd, 0);
         if (d->shared == MAP_FAILED)
                 return -errno;
-        d->timer = malloc(sizeof(*d->timer));
-        if (!d->timer)
-                return -ENOMEM;
-        d->timer->data = d;
-        return uv_timer_init(loop, d->timer);
+        d->timer = loop_timer_new(loop, on_timer, d);
+        return d->timer ? 0 : -ENOMEM;
 }
 
 int disk_arbiter_new(const struct disk_setup *setup, struct disk **ret_disk)
@@ -452,8 +444,6 @@ int disk_arbiter_new(const struct disk_setup *setup, struct disk **ret_disk)
         randombytes_buf(&d->message_seq, sizeof(d->message_seq));
         int error = allocate_resources(d, setup->loop);
         if (error) {
-                free(d->timer);
-                d->timer = NULL;
                 disk_arbiter_free(d);
                 return error;
         }
@@ -480,8 +470,7 @@ void disk_arbiter_free(struct disk *d)
                 return;
         supervised_stop(&d->helper, EXIT_TIMEOUT_MS); /* haven-disk exits when its socket is closed. */
         supervised_destroy(&d->helper);
-        if (d->timer)
-                uv_close((uv_handle_t *)d->timer, loop_free_handle);
+        loop_timer_free(d->timer);
         if (d->shared != MAP_FAILED)
                 munmap(d->shared, sizeof(*d->shared));
         cleanup_close(&d->memory_fd);

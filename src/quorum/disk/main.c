@@ -60,26 +60,10 @@ static int acquire_writer_lock(const char *path)
         return r == -1 ? -errno : 0;
 }
 
-/* Returns -ESTALE if the header no longer has the UUID that it had when the disk was opened. A reinitialized
- * disk has lost the votes that were stored on it. */
-static int check_disk_uuid(struct disk *d)
-{
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
-        struct disk_header now;
-        int error = disk_device_read(&d->area, 0, block, sizeof(block));
-
-        if (error)
-                return error;
-        if (disk_header_decode(block, &now) != DISK_OK ||
-            memcmp(now.uuid, d->x->header.uuid, DISK_UUID_SIZE) != 0)
-                return -ESTALE;
-        return 0;
-}
-
 static int read_records_and_messages(struct disk *d)
 {
         struct disk_shared_memory *shared = d->x;
-        int error = check_disk_uuid(d);
+        int error = disk_device_check_uuid(&d->area, &shared->header);
 
         for (uint8_t i = 0; i < d->slots && !error; i++) {
                 error = disk_device_read_records(&d->area, &shared->header, i, shared->read[i],

@@ -117,6 +117,12 @@ static int set_reply_error(struct etcd_client *client, const char *what)
         return -EPROTO;
 }
 
+static int reject_response(struct etcd_client *client)
+{
+        return set_reply_error(client,
+                               "invalid response from etcd; check that the endpoint is an etcd v3 server");
+}
+
 /* Reports etcd's own error message. It is in the member `error` up to etcd 3.5, in `message` from 3.6 on, and
  * is plain text if the gateway itself rejects the request. */
 static int report_etcd_error(struct etcd_client *client, const json_t *json, long status)
@@ -136,13 +142,10 @@ static int report_etcd_error(struct etcd_client *client, const json_t *json, lon
 
 static void parse_key_value(struct etcd_key *k, const json_t *kv)
 {
-        const char *name = json_string_value(json_object_get(kv, "key"));
-        const char *value = json_string_value(json_object_get(kv, "value"));
-
-        if (!name || strcmp(name, k->name64) != 0)
+        if (!json_has_string(kv, "key", k->name64))
                 return;
         k->revision = get_int64_member(kv, "mod_revision");
-        snprintf(k->value64, sizeof(k->value64), "%s", value ? value : "");
+        snprintf(k->value64, sizeof(k->value64), "%s", json_get_string(kv, "value"));
 }
 
 static int parse_range_response(struct etcd_client *client, const json_t *range)
@@ -163,8 +166,7 @@ static int parse_range_response(struct etcd_client *client, const json_t *range)
             (k->revision &&
              sodium_base642bin(client->reply.bytes, sizeof(client->reply.bytes), k->value64,
                                strlen(k->value64), NULL, &n, NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
-                return set_reply_error(
-                        client, "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                return reject_response(client);
         client->reply.n = (uint32_t)n;
         client->reply.revision = client->seen_revision = k->revision;
         return 0;
@@ -174,30 +176,19 @@ static int parse_response(struct etcd_client *client, const json_t *json)
 {
         if (client->request.op == ETCD_TEST_WRITE) {
                 client->reply.result = ETCD_VALUE;
-                return json_object_get(json, "header")
-                               ? 0
-                               : set_reply_error(
-                                         client,
-                                         "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                return json_object_get(json, "header") ? 0 : reject_response(client);
         }
         if (!client->swapping)
                 return parse_range_response(client, json);
         if (!json_get_bool(json, "succeeded")) {
                 const json_t *response = json_array_get(json_object_get(json, "responses"), 0);
                 const json_t *range = json_object_get(response, "response_range");
-                return range ? parse_range_response(client, range)
-                             : set_reply_error(
-                                       client,
-                                       "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                return range ? parse_range_response(client, range) : reject_response(client);
         }
         client->reply.result = ETCD_SWAPPED;
         client->reply.revision = get_int64_member(json_object_get(json, "header"), "revision");
         client->reply.n = 0;
-        return client->reply.revision > 0
-                       ? 0
-                       : set_reply_error(
-                                 client,
-                                 "invalid response from etcd; check that the endpoint is an etcd v3 server");
+        return client->reply.revision > 0 ? 0 : reject_response(client);
 }
 
 /* Returns an etcd range request that reads both keys under which haven's vote data can be stored. */
@@ -319,10 +310,9 @@ static int check_nospace_alarm(struct etcd_client *client, long timeout_ms)
         if (client->request.op != ETCD_PROBE ||
             time(NULL) - client->alarm_checked_at < ALARM_CHECK_INTERVAL_S)
                 return 0;
-        json_t *json = post_json(client, "maintenance/status", "{}", timeout_ms);
+        json_auto_t *json = post_json(client, "maintenance/status", "{}", timeout_ms);
         json_array_foreach(json_object_get(json, "errors"), i, error) full |=
                 json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
-        json_decref(json);
         client->reply.full |= full;
         if (full)
                 return set_reply_error(
@@ -335,12 +325,11 @@ static int check_nospace_alarm(struct etcd_client *client, long timeout_ms)
 static int query_endpoint(struct etcd_client *client, const char *body, long timeout_ms)
 {
         bool transaction = client->swapping || client->request.op == ETCD_TEST_WRITE;
-        json_t *json = post_json(client, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
+        json_auto_t *json = post_json(client, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
 
         if (!json)
                 return -EPROTO;
         int error = parse_response(client, json);
-        json_decref(json);
         return error ? error : check_nospace_alarm(client, timeout_ms);
 }
 

@@ -11,7 +11,6 @@
 #include "config/unfence.h"
 #include "quorum/fence/fencer.h"
 #include "quorum/fence/metadata.h"
-#include "quorum/fence/stonith.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -247,6 +246,80 @@ void fence_agent_wipe(struct fence_agent *a)
 }
 
 /* --- Running the agent --- */
+
+/* A STONITH plugin of cluster-glue is called through the program stonith(8).
+ *
+ * Such a plugin gets its parameters from the environment. It can reset a node, switch it off, list its nodes
+ * and test the device. It cannot report the power state of a node. Many plugins ignore the node name that
+ * they are given, so the caller must consult the list before it switches anything. */
+#define STONITH_ARGUMENTS_MAX 6
+#define STONITH_VARIABLES_MAX 128
+
+struct stonith_call {
+        /* The arguments of stonith(8), without the program name, ending with NULL. */
+        char *argument[STONITH_ARGUMENTS_MAX + 1];
+        char *environment[STONITH_VARIABLES_MAX + 1];
+        /* The storage for the strings in `environment`. It can contain a password. */
+        char text[FENCE_AGENT_INPUT_SIZE];
+};
+
+/* Without these variables, stonith and the plugins log only to syslog. */
+static char *const log_to_stderr[] = {"HA_LOGD=no", "HA_LOGFACILITY=none", "HA_LOGFILE=/dev/stderr",
+                                      "HA_logfile=/dev/stderr", NULL};
+
+static void make_stonith_arguments(const struct fence_agent *a, enum fence_agent_action action,
+                                   char **argument)
+{
+        *argument++ = "-t";
+        *argument++ = (char *)a->plugin;
+        *argument++ = "-E";
+        if (action == AGENT_OFF) {
+                *argument++ = "-T";
+                *argument++ = a->resets ? "reset" : "off";
+                *argument++ = (char *)a->plug;
+        } else {
+                *argument++ = action == AGENT_LIST ? "-l" : "-S";
+        }
+        *argument = NULL;
+}
+
+/* Builds the arguments and the environment for running stonith(8). `base` is the environment that every fence
+ * agent gets. `a` must outlive the result. Returns 0 or -E2BIG. */
+static int stonith_build_call(const struct fence_agent *a, enum fence_agent_action action, char *const *base,
+                              struct stonith_call *ret_call)
+{
+        char **variable = ret_call->environment, *rest = NULL;
+
+        make_stonith_arguments(a, action, ret_call->argument);
+        while (*base)
+                *variable++ = *base++;
+        for (char *const *v = log_to_stderr; *v; v++)
+                *variable++ = *v;
+        text_copy(ret_call->text, sizeof(ret_call->text), a->input);
+        for (char *line = strtok_r(ret_call->text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+                if (variable == ret_call->environment + STONITH_VARIABLES_MAX)
+                        return -E2BIG;
+                *variable++ = line;
+        }
+        *variable = NULL;
+        return 0;
+}
+
+/* Returns the first error message in the output, without its prefix, or NULL. Later messages only repeat that
+ * the call has failed. */
+static const char *stonith_find_error(const char *output)
+{
+        const char *error = strstr(output, "ERROR: "), *critical = strstr(output, "CRIT: ");
+        const char *at = error && (!critical || error < critical) ? error : critical;
+
+        if (!at)
+                return NULL;
+        at = strchr(at, ' ') + 1;
+        /* Skip the timestamp that external plugins put before the message, as in "+Dec 27 20:58:25 ". */
+        if (at[0] == '+' && strcspn(at, "\n") > strlen("+Mmm dd hh:mm:ss "))
+                at += strlen("+Mmm dd hh:mm:ss ");
+        return at;
+}
 
 /* Copies the last nonempty line of the file. */
 static void read_last_line(int fd, char *text, size_t size)

@@ -25,7 +25,7 @@ const char *fence_agent_action_name(enum fence_agent_action action);
  *   it does not.
  * - AGENT_LIST is AGENT_DONE if the device lists every plug of the node, and otherwise AGENT_NOT_LISTED.
  * - AGENT_VERIFY_RESERVATION is AGENT_DONE if each of the `disks` rejects writes from nodes without a registered SCSI reservation key.
- * - For a STONITH plugin (stonith.h), AGENT_STATUS tests the device and says nothing about the node. */
+ * - For a STONITH plugin, AGENT_STATUS tests the device and says nothing about the node. */
 enum fence_agent_result {
         AGENT_DONE,
         AGENT_NODE_IS_OFF,

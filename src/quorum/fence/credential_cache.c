@@ -6,7 +6,6 @@
 #include "base/cleanup.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "quorum/fence/stonith.h"
 
 #include <errno.h>
 #include <fcntl.h>

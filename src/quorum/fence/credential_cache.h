@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#define STONITH_PROGRAM       "/usr/sbin/stonith"
 #define FENCE_CACHE_TEXT_SIZE 160
 #define FENCE_PASSWORD_SIZE   1024
 

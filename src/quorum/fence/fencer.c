@@ -91,8 +91,7 @@ static void on_closed(uv_handle_t *handle)
 
 static void finish_job(struct fence_job *j)
 {
-        if (j->fencer)
-                j->fencer->job[j->node] = NULL;
+        j->fencer->job[j->node] = NULL;
         for (size_t i = 0; i < j->count; i++)
                 if (j->device[i].call)
                         fence_agent_cancel(j->device[i].call);
@@ -131,6 +130,12 @@ static void schedule_phase(struct fence_job *j, span in)
         uv_timer_start(&j->timer, run_phase, (uint64_t)span_to_ms(in), 0);
 }
 
+static void enter_phase(struct fence_job *j, enum fence_phase phase)
+{
+        j->phase = phase;
+        schedule_phase(j, SPAN_ZERO);
+}
+
 static void record_device_failure(struct fence_job *j, const struct fence_device *d, const char *what)
 {
         size_t n = strlen(j->text);
@@ -153,20 +158,14 @@ static bool advance_to_next_fencing_level(struct fence_job *j)
         return next <= FENCE_LEVELS_MAX;
 }
 
-static void report_result(struct fence_job *j, bool off, const char *text)
-{
-        if (j->fencer)
-                j->fencer->on_end(j->fencer->user, j->node, off, j->requested_at, text);
-}
-
 static void handle_level_failure(struct fence_job *j)
 {
         if (advance_to_next_fencing_level(j)) {
                 schedule_phase(j, SPAN_ZERO);
                 return;
         }
-        report_result(j, false,
-                      j->text[0] ? j->text : "at every level, a fence device does not list the node");
+        j->fencer->on_end(j->fencer->user, j->node, false, j->requested_at,
+                          j->text[0] ? j->text : "at every level, a fence device does not list the node");
         finish_job(j);
 }
 
@@ -189,9 +188,8 @@ static void handle_level_success(struct fence_job *j)
                  !confirmed ? ", not confirmed by a status query"
                  : proven   ? "; the node acknowledged the poison pill and was reset"
                             : ", confirmed by a status query");
-        report_result(j, true, text);
-        j->phase = PHASE_METADATA;
-        schedule_phase(j, SPAN_ZERO);
+        j->fencer->on_end(j->fencer->user, j->node, true, j->requested_at, text);
+        enter_phase(j, PHASE_METADATA);
 }
 
 static void finish_reservation_phase(struct fence_job *j)
@@ -211,12 +209,6 @@ static void finish_reservation_phase(struct fence_job *j)
                 handle_level_success(j);
 }
 
-static void start_reservation_phase(struct fence_job *j)
-{
-        j->phase = PHASE_RESERVATION;
-        schedule_phase(j, SPAN_ZERO);
-}
-
 /* Evaluates the "list" actions. The whole fencing level fails if any of the queried devices does not list the
  * target node. It would be unsafe to just skip such a device: it may control the node's second power supply
  * under a wrong label, and the node would then keep running. */
@@ -234,12 +226,10 @@ static void finish_list_phase(struct fence_job *j)
                 else
                         record_device_failure(j, d, d->text);
         }
-        if (failed) {
+        if (failed)
                 handle_level_failure(j);
-                return;
-        }
-        j->phase = PHASE_OFF;
-        schedule_phase(j, SPAN_ZERO);
+        else
+                enter_phase(j, PHASE_OFF);
 }
 
 static void finish_off_phase(struct fence_job *j)
@@ -260,11 +250,10 @@ static void finish_off_phase(struct fence_job *j)
         if (failed) {
                 handle_level_failure(j);
         } else if (!query) {
-                start_reservation_phase(j);
+                enter_phase(j, PHASE_RESERVATION);
         } else {
-                j->phase = PHASE_STATUS;
                 j->tries = 0;
-                schedule_phase(j, SPAN_ZERO);
+                enter_phase(j, PHASE_STATUS);
         }
 }
 
@@ -276,7 +265,7 @@ static void finish_status_phase(struct fence_job *j)
                 all_off &= !is_device_used_in_phase(j, &j->device[i]) ||
                            j->device[i].result == AGENT_NODE_IS_OFF;
         if (all_off) {
-                start_reservation_phase(j);
+                enter_phase(j, PHASE_RESERVATION);
         } else if (++j->tries < STATUS_TRIES) {
                 schedule_phase(j, STATUS_RETRY_DELAY);
         } else {
@@ -298,8 +287,7 @@ static void finish_metadata_phase(struct fence_job *j)
         for (size_t i = 0; i < j->count; i++)
                 j->device[i].switches_power =
                         is_device_used_in_phase(j, &j->device[i]) && j->device[i].result == AGENT_DONE;
-        j->phase = PHASE_ON;
-        schedule_phase(j, SPAN_ZERO);
+        enter_phase(j, PHASE_ON);
 }
 
 /* Writes to `text` what one device of the successful fencing level has done to the node. Returns a shorter,

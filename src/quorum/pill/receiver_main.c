@@ -88,25 +88,11 @@ static int check_for_pills(struct pill_receiver *p)
         return 0;
 }
 
-/* Returns -ESTALE if the disk has been reinitialized since it was opened, and otherwise 0 or a read error.
- * This program logs only the error. If the disk is also the quorum tiebreaker, haven-disk detects the same
- * condition, and haven-core tells the operator what to do. */
-static int check_disk_uuid(struct pill_receiver *p)
-{
-        struct disk_header now;
-        int error = disk_device_read(&p->device, 0, io_block, sizeof(io_block));
-
-        if (error)
-                return error;
-        return disk_header_decode(io_block, &now) == DISK_OK &&
-                               memcmp(now.uuid, p->header.uuid, DISK_UUID_SIZE) == 0
-                       ? 0
-                       : -ESTALE;
-}
-
 static void poll_disk(struct pill_receiver *p)
 {
-        int error = check_disk_uuid(p);
+        /* This program only logs that the disk was reinitialized. If the disk is also the arbiter,
+         * haven-disk detects the same condition, and haven-core tells the operator what to do. */
+        int error = disk_device_check_uuid(&p->device, &p->header);
 
         if (!error)
                 error = check_for_pills(p);
