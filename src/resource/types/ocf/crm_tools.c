@@ -18,6 +18,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define BOOT_NOTE   "boot/%s"
+#define ROLE_NOTE   "role/%s/%s"
 #define QUERIES_MAX 32 /* The maximum number of concurrent queries from the emulated Pacemaker tools. */
 /* How often a waiting query checks whether attributes have been replicated between the nodes. */
 #define POLL_INTERVAL span_ms(50)
@@ -54,9 +56,27 @@ struct crm_tools {
 
 /* --- Attributes --- */
 
-static const char *read_shared_note(const struct resource_context *context, const char *name)
+const char *crm_tools_get_note(const struct resource_context *context, const char *name_format, ...)
 {
+        char name[CRM_TEXT_SIZE];
+        va_list args;
+
+        va_start(args, name_format);
+        vsnprintf(name, sizeof(name), name_format, args);
+        va_end(args);
         return context->setup.notes->get(context->setup.user, name);
+}
+
+void crm_tools_put_note(const struct resource_context *context, const char *text, const char *name_format,
+                        ...)
+{
+        char name[CRM_TEXT_SIZE];
+        va_list args;
+
+        va_start(args, name_format);
+        vsnprintf(name, sizeof(name), name_format, args);
+        va_end(args);
+        (void)context->setup.notes->put(context->setup.user, name, text);
 }
 
 static void format_attribute_key(const char *node, const char *name, char text[static CRM_TEXT_SIZE])
@@ -67,10 +87,10 @@ static void format_attribute_key(const char *node, const char *name, char text[s
 static bool was_set_since_havend_start(const struct resource_context *context, const char *node,
                                        const char *lifetime, size_t n)
 {
-        char name[NAME_SIZE + 8], now[24];
+        const char *boot = crm_tools_get_note(context, BOOT_NOTE, node);
+        char now[24];
 
-        text_format(name, sizeof(name), "boot/%s", node);
-        text_copy(now, sizeof(now), read_shared_note(context, name) ? read_shared_note(context, name) : "");
+        text_copy(now, sizeof(now), boot ? boot : "");
         return strlen(now) == n && strncmp(lifetime, now, n) == 0;
 }
 
@@ -96,7 +116,7 @@ const char *crm_tools_get_attribute(const struct resource_context *context, cons
         char full[CRM_TEXT_SIZE];
 
         format_attribute_key(node, name, full);
-        const char *text = read_shared_note(context, full);
+        const char *text = crm_tools_get_note(context, "%s", full);
         if (!text || !strchr(text, ' '))
                 return NULL;
         text_copy(value, sizeof(value), text);
@@ -111,16 +131,15 @@ const char *crm_tools_get_attribute(const struct resource_context *context, cons
 static int set_attribute(const struct resource_context *context, const char *lifetime, const char *node,
                          const char *name, const char *value)
 {
-        char full[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE], boot[NAME_SIZE + 8];
+        char full[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE];
         const char *stamp = LIFETIME_FOREVER;
 
         format_attribute_key(node, name, full);
         if (!value)
                 return context->setup.notes->put(context->setup.user, full, NULL);
-        text_format(boot, sizeof(boot), "boot/%s", node);
         if (strcmp(lifetime, LIFETIME_FOREVER) != 0 && strcmp(node, "*") != 0)
-                stamp = read_shared_note(context, boot) ? read_shared_note(context, boot) : "0";
-        text_format(text, sizeof(text), "%s %s", stamp, value);
+                stamp = crm_tools_get_note(context, BOOT_NOTE, node);
+        text_format(text, sizeof(text), "%s %s", stamp ? stamp : "0", value);
         return context->setup.notes->put(context->setup.user, full, text);
 }
 
@@ -131,26 +150,17 @@ void crm_tools_set_local_attribute(const struct resource_context *context, const
                             value);
 }
 
-static void format_role_key(const char *resource, const char *node, char text[static CRM_TEXT_SIZE])
-{
-        text_format(text, CRM_TEXT_SIZE, "role/%s/%s", resource, node);
-}
-
 char crm_tools_get_role(const struct resource_context *context, const char *resource, const char *node)
 {
-        char name[CRM_TEXT_SIZE];
+        const char *text = crm_tools_get_note(context, ROLE_NOTE, resource, node);
 
-        format_role_key(resource, node, name);
-        const char *text = read_shared_note(context, name);
         return text && text[0] ? text[0] : '-';
 }
 
 void crm_tools_set_role(const struct resource_context *context, const char *resource, char role)
 {
-        char name[CRM_TEXT_SIZE];
-
-        format_role_key(resource, context->setup.config->node[context->setup.self].name, name);
-        context->setup.notes->put(context->setup.user, name, (char[]){role, '\0'});
+        crm_tools_put_note(context, (char[]){role, '\0'}, ROLE_NOTE, resource,
+                           context->setup.config->node[context->setup.self].name);
 }
 
 /* --- Queries --- */
@@ -351,7 +361,7 @@ static int open_listener(struct crm_tools *t)
 
 int crm_tools_open(struct resource_context *context)
 {
-        char name[NAME_SIZE + 8], boot[24];
+        char boot[24];
 
         if (context->crm_tools)
                 return 0;
@@ -371,9 +381,8 @@ int crm_tools_open(struct resource_context *context)
                 crm_tools_free(t);
                 return error;
         }
-        text_format(name, sizeof(name), "boot/%s", context->setup.config->node[context->setup.self].name);
         text_format(boot, sizeof(boot), "%llu", (unsigned long long)context->setup.boot);
-        context->setup.notes->put(context->setup.user, name, boot);
+        crm_tools_put_note(context, boot, BOOT_NOTE, context->setup.config->node[context->setup.self].name);
         context->crm_tools = t;
         return 0;
 }

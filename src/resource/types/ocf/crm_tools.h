@@ -36,3 +36,8 @@ void crm_tools_set_local_attribute(const struct resource_context *context, const
  * for not running. */
 char crm_tools_get_role(const struct resource_context *context, const char *resource, const char *node);
 void crm_tools_set_role(const struct resource_context *context, const char *resource, char role);
+/* Read and write a replicated note, like `get` and `put` of struct engine_note_store. */
+const char *crm_tools_get_note(const struct resource_context *context, const char *name_format, ...)
+        __attribute__((format(printf, 2, 3)));
+void crm_tools_put_note(const struct resource_context *context, const char *text, const char *name_format,
+                        ...) __attribute__((format(printf, 3, 4)));

@@ -189,12 +189,6 @@ span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool pro
                                                               : metadata->interval;
 }
 
-/* Returns true if the agent has the action reload-agent. */
-static bool ocf_metadata_supports_reload(const struct ocf_metadata *metadata)
-{
-        return metadata->reloadable != NULL;
-}
-
 /* Returns true if the action reload-agent can apply a change of `parameter`, which has the form
  * NAME=VALUE. */
 static bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter)
@@ -211,15 +205,15 @@ static bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadat
 
 /* Returns true if each NAME=VALUE entry of `a` either appears unchanged in `b`, or can be changed by the
  * agent's action reload-agent. */
-static bool are_changes_reloadable(const struct ocf_metadata *advice, char *const *a, char *const *b)
+static bool are_changes_reloadable(const struct ocf_metadata *metadata, char *const *a, char *const *b)
 {
         for (; a && *a; a++)
-                if (!text_is_listed(*a, b) && !ocf_metadata_can_reload_parameter(advice, *a))
+                if (!text_is_listed(*a, b) && !ocf_metadata_can_reload_parameter(metadata, *a))
                         return false;
         return true;
 }
 
-bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *advice,
+bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *metadata,
                             const struct config_resource *config)
 {
         struct config_resource rest = *config;
@@ -227,10 +221,9 @@ bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata 
         if (r->config.kind != RESOURCE_OCF || config->kind != RESOURCE_OCF)
                 return false;
         rest.ocf.parameters = r->config.ocf.parameters;
-        return r->state == RESOURCE_STARTED && ocf_metadata_supports_reload(advice) &&
-               resource_matches_config(r, &rest) &&
-               are_changes_reloadable(advice, r->config.ocf.parameters, config->ocf.parameters) &&
-               are_changes_reloadable(advice, config->ocf.parameters, r->config.ocf.parameters);
+        return r->state == RESOURCE_STARTED && metadata->reloadable && resource_matches_config(r, &rest) &&
+               are_changes_reloadable(metadata, r->config.ocf.parameters, config->ocf.parameters) &&
+               are_changes_reloadable(metadata, config->ocf.parameters, r->config.ocf.parameters);
 }
 
 int ocf_reload_stage_parameters(const struct resource *r, const struct config_resource *config,

@@ -38,7 +38,7 @@ span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool pro
 
 /* Returns true if the resource is started, and `config` differs from its definition only in parameters that
  * the agent's action reload-agent can apply. */
-bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *advice,
+bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *metadata,
                             const struct config_resource *config);
 /* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if they equal the resource's
  * current parameters. Returns 0 or -ENOMEM. */

@@ -47,37 +47,18 @@ static void format_instance_roles(const struct resource *r, char own_role,
 
 /* --- Sending notifications --- */
 
-static void format_operation_key(const struct resource *r, const char *node, char name[static CRM_TEXT_SIZE])
-{
-        text_format(name, CRM_TEXT_SIZE, "operation/%s/%s", r->config.name, node);
-}
-
-static void format_ack_key(const struct resource *r, const char *who, const char *of,
-                           char name[static CRM_TEXT_SIZE])
-{
-        text_format(name, CRM_TEXT_SIZE, "heard/%s/%s/%s", r->config.name, who, of);
-}
-
-static void write_shared_note(const struct resource *r, const char *name, const char *text)
-{
-        r->context->setup.notes->put(r->context->setup.user, name, text);
-}
-
-static const char *read_shared_note(const struct resource *r, const char *name)
-{
-        return r->context->setup.notes->get(r->context->setup.user, name);
-}
+#define OPERATION_NOTE "operation/%s/%s" /* Resource, sender. */
+#define ACK_NOTE       "heard/%s/%s/%s"  /* Resource, receiver, sender. */
 
 static void publish_notification(const struct resource *r, struct ocf_operation *o)
 {
-        char name[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE];
+        char text[CRM_TEXT_SIZE];
 
         o->since = instant_now();
         text_format(o->serial, sizeof(o->serial), "%llx", (unsigned long long)o->since.us);
         text_format(text, sizeof(text), "%s %s %s %s", o->serial, o->is_post ? "post" : "pre", o->action,
                     o->previous_roles);
-        format_operation_key(r, local_node_name(r), name);
-        write_shared_note(r, name, text);
+        crm_tools_put_note(r->context, text, OPERATION_NOTE, r->config.name, local_node_name(r));
 }
 
 void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb, char own_role)
@@ -96,10 +77,7 @@ void ocf_notify_send_post(const struct resource *r, struct ocf_operation *o)
 
 void ocf_notify_end(const struct resource *r, struct ocf_operation *o)
 {
-        char name[CRM_TEXT_SIZE];
-
-        format_operation_key(r, local_node_name(r), name);
-        write_shared_note(r, name, "");
+        crm_tools_put_note(r->context, "", OPERATION_NOTE, r->config.name, local_node_name(r));
         o->action = NULL;
         o->is_post = o->has_run = false;
 }
@@ -108,7 +86,6 @@ bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_opera
 {
         const struct config_group *g = resource_find_group(r);
         bool down = strcmp(o->action, "stop") == 0 || strcmp(o->action, "demote") == 0;
-        char name[CRM_TEXT_SIZE];
 
         if (instant_reached(instant_now(), instant_add(o->since, down ? STOP_ACK_TIMEOUT : ACK_TIMEOUT)))
                 return true;
@@ -116,8 +93,8 @@ bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_opera
                 const char *node = r->context->setup.config->node[g->node[i]].name;
                 if (!is_online(r, g->node[i]) || crm_tools_get_role(r->context, r->config.name, node) == '-')
                         continue;
-                format_ack_key(r, node, local_node_name(r), name);
-                const char *heard = read_shared_note(r, name);
+                const char *heard =
+                        crm_tools_get_note(r->context, ACK_NOTE, r->config.name, node, local_node_name(r));
                 if (!heard || strcmp(heard, o->serial) != 0)
                         return false;
         }
@@ -129,18 +106,18 @@ bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_opera
 bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_notification)
 {
         const struct config_group *g = resource_find_group(r);
-        char name[CRM_TEXT_SIZE];
 
         for (size_t i = 0; g && i < g->node_count; i++) {
                 const char *node = r->context->setup.config->node[g->node[i]].name;
-                format_operation_key(r, node, name);
-                const char *text = is_online(r, g->node[i]) ? read_shared_note(r, name) : NULL;
+                const char *text = is_online(r, g->node[i]) ? crm_tools_get_note(r->context, OPERATION_NOTE,
+                                                                                 r->config.name, node)
+                                                            : NULL;
                 if (!text ||
                     sscanf(text, "%31s %7s %15s %899[^\n]", ret_notification->serial, ret_notification->type,
                            ret_notification->action, ret_notification->previous_roles) != 4)
                         continue;
-                format_ack_key(r, local_node_name(r), node, name);
-                const char *heard = read_shared_note(r, name);
+                const char *heard =
+                        crm_tools_get_note(r->context, ACK_NOTE, r->config.name, local_node_name(r), node);
                 ret_notification->node = g->node[i];
                 if (!heard || strcmp(heard, ret_notification->serial) != 0)
                         return true;
@@ -150,10 +127,8 @@ bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *
 
 void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notification *n)
 {
-        char name[CRM_TEXT_SIZE];
-
-        format_ack_key(r, local_node_name(r), r->context->setup.config->node[n->node].name, name);
-        write_shared_note(r, name, n->serial);
+        crm_tools_put_note(r->context, n->serial, ACK_NOTE, r->config.name, local_node_name(r),
+                           r->context->setup.config->node[n->node].name);
 }
 
 /* --- Environment --- */

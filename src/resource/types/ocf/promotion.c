@@ -89,18 +89,11 @@ enum election_phase promotion_election_phase(const struct promotable_resource *p
 }
 
 /* Unlike the attributes, the note with the name of the last primary's node outlives a power cut. */
-static const char *format_primary_note_name(const struct promotable_resource *p,
-                                            char name[static CRM_TEXT_SIZE])
-{
-        text_format(name, CRM_TEXT_SIZE, "primary/%s", p->r.config.name);
-        return name;
-}
+#define PRIMARY_NOTE "primary/%s"
 
 static bool is_last_primary(const struct promotable_resource *p, int node)
 {
-        const struct engine_setup *s = &p->r.context->setup;
-        char name[CRM_TEXT_SIZE];
-        const char *text = s->notes->get(s->user, format_primary_note_name(p, name));
+        const char *text = crm_tools_get_note(p->r.context, PRIMARY_NOTE, p->r.config.name);
 
         return text && strcmp(text, promotable_node_name(p, node)) == 0;
 }
@@ -112,11 +105,10 @@ static void record_last_primary(const struct promotable_resource *p, int primary
         bool own =
                 p->change == CHANGE_PROMOTE || (p->role == ROLE_PROMOTED && p->r.state == RESOURCE_STARTED);
         int node = own ? s->self : primary >= 0 && promotion_get_standing(p, primary) < 0 ? primary : -1;
-        char name[CRM_TEXT_SIZE];
 
         if (node >= 0 && promotable_has_lease(p) && !is_last_primary(p, node))
-                (void)s->notes->put(s->user, format_primary_note_name(p, name),
-                                    promotable_node_name(p, node));
+                crm_tools_put_note(p->r.context, promotable_node_name(p, node), PRIMARY_NOTE,
+                                   p->r.config.name);
 }
 
 bool promotion_is_crashed_last_primary(const struct promotable_resource *p)
