@@ -11,6 +11,7 @@
 
 struct director;
 
+/* `init`, `prepare_standby`, `remove_standby_table` and `is_busy` may be NULL. */
 struct director_backend_ops {
         const char *name; /* "ipvs" or "nft" */
         bool counts_bytes;

@@ -23,18 +23,17 @@
 
 static const struct director_backend_ops *const backends[] = {&director_ipvs_backend, &director_nft_backend};
 
-static void schedule_step(struct director *d);
 static void schedule_step_from(struct director *d, instant now);
 
 void director_reschedule(struct director *d)
 {
-        schedule_step(d);
+        schedule_step_from(d, instant_now());
 }
 
 void director_schedule_update(struct director *d)
 {
         d->changes_pending = true;
-        schedule_step(d);
+        director_reschedule(d);
 }
 
 const char *director_state_path(const struct director *d, const char *what,
@@ -178,7 +177,7 @@ static void schedule_step_from(struct director *d, instant now)
         instant due = instant_min(instant_min(d->save_due, d->maintenance_due),
                                   director_hooks_next_deadline(&d->hooks));
 
-        if (d->backend->is_busy(d))
+        if (d->backend->is_busy && d->backend->is_busy(d))
                 due = INSTANT_NEVER; /* The backend schedules a step when its job ends. */
         else if (d->task != TASK_NONE || d->changes_pending)
                 due = now;
@@ -191,11 +190,6 @@ static void schedule_step_from(struct director *d, instant now)
                 uv_idle_start(d->idle_handle, on_idle);
         else if (due.us != INSTANT_NEVER.us)
                 uv_timer_start(d->timer, on_timer, (uint64_t)span_to_ms(span_between(now, due)) + 1, 0);
-}
-
-static void schedule_step(struct director *d)
-{
-        schedule_step_from(d, instant_now());
 }
 
 /* --- commands --- */
@@ -217,7 +211,7 @@ static void request_task(struct director *d, enum director_task task)
         d->active = d->active && task != TASK_STOP;
         d->may_preload = d->may_preload || task != TASK_PROBE;
         director_begin_task(d, task);
-        schedule_step(d);
+        director_reschedule(d);
 }
 
 void director_start(struct director *d)
@@ -252,7 +246,7 @@ void director_set_eligible(struct director *d, bool ready, bool held)
         d->verify_due = INSTANT_LONG_AGO;
         if (d->task == TASK_STOP && d->backend->can_preload)
                 director_begin_task(d, TASK_STOP);
-        schedule_step(d);
+        director_reschedule(d);
 }
 
 void director_remove_standby_table(struct director *d)
@@ -261,7 +255,8 @@ void director_remove_standby_table(struct director *d)
                 return;
         director_begin_task(d, TASK_NONE);
         d->eligible = d->preloaded = false;
-        d->backend->remove_standby_table(d);
+        if (d->backend->remove_standby_table)
+                d->backend->remove_standby_table(d);
 }
 
 /* Installs a new plan. The old plan is replaced only after the allocations for the new one have succeeded. */
@@ -353,7 +348,8 @@ int director_new(const struct director_setup *setup, struct director_plan *plan,
         d->setup.checker_path = d->checker_path;
         text_copy(d->state_prefix, sizeof(d->state_prefix), setup->state_prefix);
         for (size_t i = 0; i < ARRAY_SIZE(backends); i++)
-                backends[i]->init(d);
+                if (backends[i]->init)
+                        backends[i]->init(d);
         d->verify_due = d->save_due = d->maintenance_due = INSTANT_NEVER;
         director_load_drains(director_state_path(d, "drained", path), &d->drains);
         int error = install_plan(d, plan);
@@ -364,7 +360,7 @@ int director_new(const struct director_setup *setup, struct director_plan *plan,
                 return error;
         }
         d->backend = choose_backend(d);
-        if (!setup->never_active)
+        if (!setup->never_active && d->backend->prepare_standby)
                 d->backend->prepare_standby(d);
         *ret_director = d;
         return 0;
@@ -427,7 +423,7 @@ int director_set_plan(struct director *d, struct director_plan *plan)
                 director_begin_task(d, d->task);
         else if (director_maintains_table(d))
                 director_begin_task(d, TASK_VERIFY);
-        schedule_step(d);
+        director_reschedule(d);
         return 0;
 }
 
@@ -523,6 +519,6 @@ int director_read_table(struct director *d, struct lb_table *ret_table, size_t *
         error = d->backend->read_table(d, ret_table, ret_foreign, ret_age);
         if (error)
                 lb_table_free(ret_table);
-        schedule_step(d);
+        director_reschedule(d);
         return error;
 }

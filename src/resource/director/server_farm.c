@@ -51,12 +51,6 @@ static int server_index_build(const struct director_plan *plan, struct server_in
         return 0;
 }
 
-static void server_index_free(struct server_index *servers)
-{
-        free(servers->entry);
-        *servers = (struct server_index){0};
-}
-
 /* Returns the number of entries that sort before `r`. */
 static size_t find_lower_bound(const struct server_index *servers, const struct real_server *r)
 {
@@ -172,7 +166,7 @@ static enum server_state effective_server_state(const struct farm_server *s)
         return s->in_maintenance && s->state != SERVER_DISABLED ? SERVER_DOWN : s->state;
 }
 
-static size_t count_usable_servers(const struct farm *f, size_t service)
+size_t farm_count_usable_servers(const struct farm *f, size_t service)
 {
         size_t n = 0;
 
@@ -187,7 +181,7 @@ static void update_service_up_state(struct farm *f, size_t service)
 {
         const struct plan_service *p = &f->plan->service[service];
         struct farm_service *s = &f->service[service];
-        size_t n = count_usable_servers(f, service);
+        size_t n = farm_count_usable_servers(f, service);
 
         if (n >= p->quorum)
                 s->up = true;
@@ -243,7 +237,7 @@ void farm_free(struct farm *f)
         free(f->weight_percent);
         free(f->binding);
         free(f->changed_queue);
-        server_index_free(&f->server_index);
+        free(f->server_index.entry);
         free(f);
 }
 
@@ -573,11 +567,6 @@ int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_tab
 bool farm_is_service_up(const struct farm *f, size_t service)
 {
         return f->service[service].up;
-}
-
-size_t farm_count_usable_servers(const struct farm *f, size_t service)
-{
-        return count_usable_servers(f, service);
 }
 
 enum server_state farm_server_state(const struct farm *f, size_t service, size_t server)

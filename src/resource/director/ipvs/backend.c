@@ -464,12 +464,6 @@ static void step_task(struct director *d)
         }
 }
 
-static bool never_busy(const struct director *d)
-{
-        (void)d;
-        return false;
-}
-
 /* --- incremental updates --- */
 
 /* A batch of services to update, each with its current and its desired state. */
@@ -592,11 +586,6 @@ static int read_table(struct director *d, struct lb_table *ret_table, size_t *re
 
 /* --- backend interface --- */
 
-static void init_backend(struct director *d)
-{
-        (void)d;
-}
-
 static void free_backend(struct director *d)
 {
         ipvs_close(&d->ipvs.kernel);
@@ -651,13 +640,11 @@ const struct director_backend_ops director_ipvs_backend = {
         .name = "ipvs",
         .counts_bytes = true,
         .can_preload = true,
-        .init = init_backend,
         .free = free_backend,
         .prepare_standby = prepare_standby,
         .remove_standby_table = remove_standby_table,
         .step_task = step_task,
         .maintain_table = maintain_table,
-        .is_busy = never_busy,
         .next_deadline = no_deadline,
         .read_table = read_table,
 };

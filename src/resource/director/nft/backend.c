@@ -544,23 +544,11 @@ static void free_backend(struct director *d)
         stop_listening(d);
 }
 
-static void prepare_standby(struct director *d)
-{
-        (void)d;
-}
-
-static void remove_standby_table(struct director *d)
-{
-        (void)d; /* A standby node has no nftables table. */
-}
-
 const struct director_backend_ops director_nft_backend = {
         .name = "nft",
         .counts_bytes = false,
         .init = init_backend,
         .free = free_backend,
-        .prepare_standby = prepare_standby,
-        .remove_standby_table = remove_standby_table,
         .step_task = step_task,
         .maintain_table = maintain_table,
         .is_busy = is_busy,

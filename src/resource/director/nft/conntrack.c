@@ -1,6 +1,8 @@
 /* Scans the kernel's conntrack table over netlink for haven-nft. See conntrack.h. */
 #include "resource/director/nft/conntrack.h"
 
+#include "resource/director/nft/digest.h"
+
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/netfilter/nf_conntrack_common.h>
@@ -172,26 +174,16 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
 
 static int dump_connections(struct conntrack_scan *scan)
 {
-        static char buffer[1 << 16];
+        char buffer[256];
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
         struct nfgenmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
-        unsigned port = mnl_socket_get_portid(scan->socket);
-        int r = MNL_CB_OK;
 
         request->nlmsg_type = NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET;
         request->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
         request->nlmsg_seq = 1;
         head->nfgen_family = AF_UNSPEC;
         head->version = NFNETLINK_V0;
-        if (mnl_socket_sendto(scan->socket, request, request->nlmsg_len) == -1)
-                return -errno;
-        while (r > MNL_CB_STOP) {
-                ssize_t n = mnl_socket_recvfrom(scan->socket, buffer, sizeof(buffer));
-                if (n == -1)
-                        return -errno;
-                r = mnl_cb_run(buffer, (size_t)n, 1, port, on_conntrack_entry, scan);
-        }
-        return r == MNL_CB_ERROR ? -errno : 0;
+        return nft_netlink_query(scan->socket, request, on_conntrack_entry, scan);
 }
 
 static struct mnl_socket *open_netlink_socket(void)

@@ -197,17 +197,17 @@ static struct nlmsghdr *init_request(struct digest_context *context, void *buffe
         return request;
 }
 
-static int send_request_and_read_replies(struct digest_context *context, const struct nlmsghdr *request,
-                                         mnl_cb_t on_message, void *user)
+int nft_netlink_query(struct mnl_socket *socket, const struct nlmsghdr *request, mnl_cb_t on_message,
+                      void *user)
 {
         static char reply[REPLY_SIZE];
-        unsigned port = mnl_socket_get_portid(context->socket);
+        unsigned port = mnl_socket_get_portid(socket);
         int r = MNL_CB_OK;
 
-        if (mnl_socket_sendto(context->socket, request, request->nlmsg_len) == -1)
+        if (mnl_socket_sendto(socket, request, request->nlmsg_len) == -1)
                 return -errno;
         while (r > MNL_CB_STOP) {
-                ssize_t n = mnl_socket_recvfrom(context->socket, reply, sizeof(reply));
+                ssize_t n = mnl_socket_recvfrom(socket, reply, sizeof(reply));
                 if (n == -1)
                         return -errno;
                 r = mnl_cb_run(reply, (size_t)n, request->nlmsg_seq, port, on_message, user);
@@ -219,9 +219,8 @@ static int query_generation(struct digest_context *context, uint32_t *ret_genera
 {
         char buffer[256];
 
-        return send_request_and_read_replies(context,
-                                             init_request(context, buffer, NFT_MSG_GETGEN, NLM_F_ACK),
-                                             on_generation_reply, ret_generation);
+        return nft_netlink_query(context->socket, init_request(context, buffer, NFT_MSG_GETGEN, NLM_F_ACK),
+                                 on_generation_reply, ret_generation);
 }
 
 static int dump_objects(struct digest_context *context, int what, unsigned table_attribute,
@@ -231,7 +230,7 @@ static int dump_objects(struct digest_context *context, int what, unsigned table
         struct nlmsghdr *request = init_request(context, buffer, what, NLM_F_DUMP);
 
         mnl_attr_put_strz(request, (uint16_t)table_attribute, context->table);
-        return send_request_and_read_replies(context, request, on_message, context);
+        return nft_netlink_query(context->socket, request, on_message, context);
 }
 
 static int dump_elements(struct digest_context *context, const char *set)
@@ -242,7 +241,7 @@ static int dump_elements(struct digest_context *context, const char *set)
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_TABLE, context->table);
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_SET, set);
         context->set_name_hash = hash_bytes(4, set, strlen(set));
-        return send_request_and_read_replies(context, request, on_elements_reply, context);
+        return nft_netlink_query(context->socket, request, on_elements_reply, context);
 }
 
 static int hash_table_objects(struct digest_context *context)

@@ -6,6 +6,7 @@
  * While that number is unchanged, the table need not be read at all. */
 #pragma once
 
+#include <libmnl/libmnl.h>
 #include <stdint.h>
 
 /* Reads the generation number of the kernel's ruleset. Returns 0 or a negative errno. */
@@ -14,3 +15,6 @@ int nft_read_generation(uint32_t *ret_generation);
  * Returns 0, -ENOENT if the table does not exist, -EAGAIN if the ruleset kept changing, or another negative
  * errno. */
 int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation);
+/* Sends a request, and passes each reply to `on_message`. Returns 0 or a negative errno. */
+int nft_netlink_query(struct mnl_socket *socket, const struct nlmsghdr *request, mnl_cb_t on_message,
+                      void *user);

@@ -128,13 +128,6 @@ static const char *family_keyword(sa_family_t family)
         return family == AF_INET6 ? "ip6" : "ip";
 }
 
-static bool is_loopback(const struct ip *ip)
-{
-        struct ip six;
-
-        return ip->family == AF_INET ? ip->bytes[0] == 127 : ip_parse("::1", &six) == 0 && ip_equal(ip, &six);
-}
-
 /* --- servers --- */
 
 /* Writes the expression that identifies a persistent client: its address, or its network if the service has a
@@ -174,7 +167,7 @@ static void emit_add_server(const struct nft_ruleset_options *style, const struc
         }
         fprintf(to, "counter name \"%s\" meta l4proto %s ", name, lb_protocol_name(s->key.protocol));
         /* DNAT to a loopback address would be rejected for packets from other hosts. */
-        if (is_loopback(&r->ip))
+        if (ip_is_loopback(&r->ip))
                 fprintf(to, "redirect to :%u\n", effective_port(s, r));
         else
                 fprintf(to, six ? "dnat ip6 to [%s]:%u\n" : "dnat ip to %s:%u\n", ip_format(&r->ip, ip),
@@ -437,7 +430,7 @@ static struct service_server_pair *list_sorted_servers(const struct lb_table *t,
         for (size_t i = 0; all && i < t->count; i++) {
                 const struct virtual_service *s = &t->service[i];
                 for (size_t k = 0; ip_version_digit(s) == version && k < s->count; k++)
-                        if (!is_loopback(&s->server[k].ip))
+                        if (!ip_is_loopback(&s->server[k].ip))
                                 all[n++] = (struct service_server_pair){s, &s->server[k]};
         }
         if (n)
