@@ -91,8 +91,7 @@ static const json_t *find_action(const json_t *meta, const char *name)
 
         json_array_foreach(json_object_get(meta, "actions"), i, action)
         {
-                const char *own = json_string_value(json_object_get(action, "name"));
-                if (own && strcmp(own, name) == 0 && (!found || !is_for_promoted_role(action)) &&
+                if (json_has_string(action, "name", name) && (!found || !is_for_promoted_role(action)) &&
                     (!found || json_get_integer(action, "depth") == 0))
                         found = action;
         }
@@ -111,8 +110,7 @@ static long long get_promoted_interval_ms(const json_t *meta)
 
         json_array_foreach(json_object_get(meta, "actions"), i, action)
         {
-                const char *name = json_string_value(json_object_get(action, "name"));
-                if (name && strcmp(name, "monitor") == 0 && is_for_promoted_role(action) &&
+                if (json_has_string(action, "name", "monitor") && is_for_promoted_role(action) &&
                     json_get_integer(action, "depth") == 0)
                         return json_get_integer(action, "interval");
         }

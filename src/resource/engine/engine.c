@@ -488,10 +488,7 @@ static const char *resource_status_detail(const struct resource *r)
                 return detail;
         if (d && director_is_active(d) && director_error_text(d)[0])
                 return director_error_text(d);
-        return a                               ? address_status_text(a)
-               : resource_get_mirror_status(r) ? resource_get_mirror_status(r)
-               : copy && copy->has_report      ? copy->status.text
-                                               : r->text;
+        return a ? address_status_text(a) : copy && copy->has_report ? copy->status.text : r->text;
 }
 
 static const struct resource *find_resource(const struct resource_group *g,

@@ -13,6 +13,7 @@
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #define PROBE_INTERVAL         span_s(20)
 #define HEALTH_CHECK_USERS_MAX 64
@@ -228,16 +229,6 @@ static void start_queued_jobs(void)
         }
 }
 
-/* Returns the link that points to `job` in the queue, or the end of the queue if `job` is NULL. */
-static struct probe_job **find_queue_link(const struct probe_job *job)
-{
-        struct probe_job **at = &job_queue;
-
-        while (*at != job)
-                at = &(*at)->next;
-        return at;
-}
-
 struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
                                     const struct prerequisite *list, size_t count,
                                     const struct problem_sink *to)
@@ -256,7 +247,7 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
                 p->job = job_new(r, list, count);
                 if (p->job) {
                         p->job->owner = p;
-                        *find_queue_link(NULL) = p->job;
+                        LL_APPEND(job_queue, p->job);
                 } else {
                         readiness_reset(&p->readiness);
                 }
@@ -376,7 +367,7 @@ void prerequisites_free(struct prerequisites *check)
         if (job && job->thread) {
                 job->owner = NULL;
         } else if (job) {
-                *find_queue_link(job) = job->next;
+                LL_DELETE(job_queue, job);
                 job_free(job);
         }
         free(check);

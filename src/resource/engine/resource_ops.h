@@ -243,8 +243,6 @@ bool resource_vip_declines_switchover(const struct resource *r);
 struct director *resource_get_director(const struct resource *r);
 /* Returns the reported state of a database or DRBD resource, or NULL for other types. */
 const struct replica_view *resource_get_replica_view(const struct resource *r);
-/* Returns the status text of a `mirror` resource, or NULL for other types. */
-const char *resource_get_mirror_status(const struct resource *r);
 
 int resource_new(struct resource_context *world, const char *group, const struct config_resource *config,
                  resource_event_fn *on_event, void *user, struct resource **ret_resource);

@@ -2,7 +2,6 @@
 #include "resource/mount/extfs.h"
 
 #include <endian.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -79,11 +78,9 @@ static void read_mmp_block(int fd, uint64_t at, uint8_t *bytes, struct extfs_sta
 
 bool extfs_read_state(int fd, struct extfs_state *ret_ext)
 {
-        uint8_t *bytes = aligned_alloc(IO_BLOCK_SIZE, IO_BLOCK_SIZE);
+        static _Alignas(IO_BLOCK_SIZE) uint8_t bytes[IO_BLOCK_SIZE];
         struct extfs_state e = {0};
 
-        if (!bytes)
-                abort();
         const uint8_t *super = bytes + 1024;
         bool is = pread(fd, bytes, IO_BLOCK_SIZE, 0) == IO_BLOCK_SIZE &&
                   load_le16(super + SB_MAGIC) == EXT_MAGIC;
@@ -98,7 +95,6 @@ bool extfs_read_state(int fd, struct extfs_state *ret_ext)
                 if (e.mmp)
                         read_mmp_block(fd, le64toh(block) * size, bytes, &e);
         }
-        free(bytes);
         *ret_ext = e;
         return is;
 }

@@ -34,11 +34,18 @@ const char *layers_dm_uuid(dev_t number, char text[static NAME_MAX])
         return read_dm_attribute(number, "uuid", text);
 }
 
+/* Returns true if the device-mapper UUID begins with `prefix`, which identifies the subsystem that created
+ * the device. */
+static bool has_dm_uuid_prefix(const char *prefix, dev_t device)
+{
+        char identity[NAME_MAX];
+
+        return text_starts_with(layers_dm_uuid(device, identity), prefix);
+}
+
 bool layers_is_logical_volume(dev_t number)
 {
-        char text[NAME_MAX];
-
-        return text_starts_with(layers_dm_uuid(number, text), LVM_UUID_PREFIX);
+        return has_dm_uuid_prefix(LVM_UUID_PREFIX, number);
 }
 
 static bool is_haven_luks_mapping(dev_t number)
@@ -46,7 +53,7 @@ static bool is_haven_luks_mapping(dev_t number)
         char text[NAME_MAX];
 
         return text_starts_with(layers_dm_name(number, text), LUKS_NAME_PREFIX) &&
-               text_starts_with(layers_dm_uuid(number, text), "CRYPT-");
+               has_dm_uuid_prefix("CRYPT-", number);
 }
 
 const char *layers_dm_name(dev_t number, char text[static NAME_MAX])
@@ -162,15 +169,6 @@ void layers_close_luks_and_lvm(struct mount_params *params)
  * although it is not mounted. */
 
 #define CRYPTTAB_PATH "/etc/crypttab"
-
-/* Returns true if the device-mapper UUID begins with `prefix`, which identifies the subsystem that created
- * the device. */
-static bool has_dm_uuid_prefix(const char *prefix, dev_t device)
-{
-        char identity[NAME_MAX];
-
-        return text_starts_with(layers_dm_uuid(device, identity), prefix);
-}
 
 bool layers_describe_upper_device(dev_t number, char *text, size_t size)
 {

@@ -43,26 +43,14 @@ static const struct rpc_service {
         {"mount service", RPC_MOUNT, 3, PORT_MOUNT},
 };
 
-static const char *state_file_path(const struct nfs_server *s, const char *name, char path[static PATH_MAX])
-{
-        text_format(path, PATH_MAX, "%s/%s", s->state_directory, name);
-        return path;
-}
-
-static const char *pid_file_path(const struct nfs_server *s, const char *suffix, char path[static PATH_MAX])
-{
-        text_format(path, PATH_MAX, "%s.%s", s->pid_file, suffix);
-        return path;
-}
-
 /* Starts a daemon and records its PID, which is returned. */
 static pid_t start_daemon(const struct nfs_server *s, const char *name, int (*run)(const void *user),
                           const void *user)
 {
-        char record[PATH_MAX], text[16];
+        char text[16];
         pid_t child = child_fork(run, user);
         size_t n = text_format(text, sizeof(text), "%d\n", child);
-        int error = child < 0 ? child : file_replace(pid_file_path(s, name, record), text, n, 0600);
+        int error = child < 0 ? child : file_replace(PATH_FORMAT("%s.%s", s->pid_file, name), text, n, 0600);
         if (error)
                 agent_fail(AGENT_FAILED, "cannot start the %s process for NFSv3 locks: %s", name,
                            strerror(-error));
@@ -71,19 +59,15 @@ static pid_t start_daemon(const struct nfs_server *s, const char *name, int (*ru
 
 bool nfs_locking_is_running(const struct nfs_server *s)
 {
-        char path[PATH_MAX];
-
-        return nfs_running_daemon_pid(pid_file_path(s, "statd", path)) != 0;
+        return nfs_running_daemon_pid(PATH_FORMAT("%s.statd", s->pid_file)) != 0;
 }
 
 /* Must be called before ganesha is stopped. During its shutdown, ganesha tells rpc.statd to delete the client
  * records, which the next server needs for lock recovery. */
 void nfs_locking_stop(const struct nfs_server *s)
 {
-        char path[PATH_MAX];
-
-        nfs_stop_daemon(pid_file_path(s, "statd", path));
-        nfs_stop_daemon(pid_file_path(s, "notifier", path));
+        nfs_stop_daemon(PATH_FORMAT("%s.statd", s->pid_file));
+        nfs_stop_daemon(PATH_FORMAT("%s.notifier", s->pid_file));
 }
 
 bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why, size_t size)
@@ -115,9 +99,7 @@ bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why
 
 static int open_directory(const struct nfs_server *s, const char *name)
 {
-        char path[PATH_MAX];
-
-        state_file_path(s, name, path);
+        const char *path = PATH_FORMAT("%s/%s", s->state_directory, name);
         int fd = mkdir(path, 0700) == -1 && errno != EEXIST
                          ? -1
                          : open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -164,7 +146,8 @@ static void move_records_to_notify_dir(const struct nfs_server *s)
 static int run_statd(const void *user)
 {
         const struct nfs_server *s = user;
-        char port[8], path[PATH_MAX];
+        const char *path = PATH_FORMAT("%s/" MONITORED_CLIENTS_DIR, s->state_directory);
+        char port[8];
         char *argv[] = {STATD_PATH,      "--foreground", "--no-notify", "--state-directory-path",
                         STATD_STATE_DIR, "--port",       port,          NULL};
         struct stat st;
@@ -172,8 +155,7 @@ static int run_statd(const void *user)
         text_format(port, sizeof(port), "%d", PORT_STATD);
         nfs_daemonize(PATH_FORMAT("%s.statd.log", s->pid_file));
         nfs_enter_namespaces(s);
-        int records = open(state_file_path(s, MONITORED_CLIENTS_DIR, path),
-                           O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        int records = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         nfs_exit_on_error(records, path);
         nfs_exit_on_error(fstat(records, &st), path);
         nfs_exit_on_error(mkdir(STATD_STATE_DIR, 0700), "cannot create " STATD_STATE_DIR);
@@ -217,8 +199,9 @@ void nfs_locking_start(const struct nfs_server *s)
  * clock, so that it grows even if a full disk prevents saving it. */
 static uint32_t next_sm_notify_state_number(const struct nfs_server *s)
 {
-        char path[PATH_MAX], text[16];
-        ssize_t n = file_read(state_file_path(s, STATE_NUMBER_FILE, path), text, sizeof(text) - 1);
+        const char *path = PATH_FORMAT("%s/" STATE_NUMBER_FILE, s->state_directory);
+        char text[16];
+        ssize_t n = file_read(path, text, sizeof(text) - 1);
         uint32_t by_clock = (uint32_t)time(NULL) * 2 & INT32_MAX;
 
         text[n > 0 ? n : 0] = '\0';
@@ -241,15 +224,15 @@ static int run_lock_reclaim_notifier(const void *user)
 {
         const struct lock_recovery *recovery = user;
         const struct nfs_server *s = recovery->server;
-        char path[PATH_MAX];
 
         nfs_daemonize(PATH_FORMAT("%s.notifier.log", s->pid_file));
         struct pollfd exited = {.fd = (int)syscall(SYS_pidfd_open, recovery->ganesha, 0), .events = POLLIN};
         nfs_exit_on_error(exited.fd, "cannot watch the process of ganesha");
-        nfs_notify_clients(s, state_file_path(s, NOTIFY_CLIENTS_DIR, path), recovery->state, exited.fd);
+        nfs_notify_clients(s, PATH_FORMAT("%s/" NOTIFY_CLIENTS_DIR, s->state_directory), recovery->state,
+                           exited.fd);
         while (poll(&exited, 1, -1) == -1 && errno == EINTR)
                 ;
-        nfs_stop_daemon(pid_file_path(s, "statd", path));
+        nfs_stop_daemon(PATH_FORMAT("%s.statd", s->pid_file));
         return 0;
 }
 
@@ -272,8 +255,6 @@ void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
 
 void nfs_locking_check(const struct nfs_server *s)
 {
-        char path[PATH_MAX];
-
         for (const struct rpc_service *service = services; service < services + ARRAY_SIZE(services);
              service++) {
                 int port = nfs_rpc_get_port(service->program, service->version, CHECK_TIMEOUT_MS);
@@ -290,9 +271,9 @@ void nfs_locking_check(const struct nfs_server *s)
                         agent_fail(AGENT_FAILED, "the NFSv3 %s does not respond on port %d", service->name,
                                    port);
         }
-        if (!nfs_running_daemon_pid(pid_file_path(s, "notifier", path)))
+        if (!nfs_running_daemon_pid(PATH_FORMAT("%s.notifier", s->pid_file)))
                 agent_fail(
                         AGENT_FAILED,
-                        "the process that asks NFSv3 clients to reclaim their locks has exited; see %s.log",
-                        path);
+                        "the process that asks NFSv3 clients to reclaim their locks has exited; see %s.notifier.log",
+                        s->pid_file);
 }

@@ -700,9 +700,9 @@ bool mirror_is_recovering(const struct resource *r)
         return resource_is_allowed_on(r, setup->self);
 }
 
-const char *resource_get_mirror_status(const struct resource *r)
+static const char *mirror_resource_status_detail(const struct resource *r)
 {
-        return r->config.kind == RESOURCE_MIRROR ? ((const struct mirror_resource *)r)->text : NULL;
+        return ((const struct mirror_resource *)r)->text;
 }
 
 const struct resource_ops resource_ops_mirror = {.name = "mirror",
@@ -718,4 +718,5 @@ const struct resource_ops resource_ops_mirror = {.name = "mirror",
                                                  .set_owner = mirror_resource_set_owner,
                                                  .reconfigure = mirror_resource_reconfigure,
                                                  .report_problems = mirror_resource_report_problems,
+                                                 .status_detail = mirror_resource_status_detail,
                                                  .status_name = mirror_resource_status_name};

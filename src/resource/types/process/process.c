@@ -496,19 +496,16 @@ static void process_resource_start(struct resource *r)
 
 /* ---- Stopping ---- */
 
-static void finish_stop(struct process_resource *p)
+static void finish_stop(void *user)
 {
+        struct process_resource *p = user;
+
         release_process_handles(p);
         p->phase = PHASE_ABSENT;
         unlink(p->pid_file);
         resource_cgroup_remove(p->cgroup);
         resource_report(&p->r, RESOURCE_EV_STOPPED, "%s",
                         p->killed ? "had to be killed, because it did not stop normally" : "");
-}
-
-static void on_post_stop_cleanup_done(void *user)
-{
-        finish_stop(user);
 }
 
 /* Kills the processes that remain in the cgroup after haven-guard has exited, and completes the stop when
@@ -524,8 +521,7 @@ static void kill_leftover_processes(struct process_resource *p)
         bool leftovers = resource_cgroup_has_members(p->cgroup);
         p->phase = PHASE_POST_STOP_CLEANUP;
         kill_all_processes(p);
-        p->cgroup_waiter =
-                resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup, on_post_stop_cleanup_done, p);
+        p->cgroup_waiter = resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup, finish_stop, p);
         if (!p->cgroup_waiter)
                 resource_report(
                         &p->r, RESOURCE_EV_STOP_FAILED,

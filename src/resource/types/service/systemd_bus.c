@@ -70,18 +70,22 @@ struct systemd_unit {
         "member='NameOwnerChanged',arg0='" SYSTEMD_BUS_NAME "'"
 #define RECONNECT_DELAY span_s(1)
 
+static void release_slots(struct systemd_unit *u)
+{
+        u->property_match = u->b->lib.sd_bus_slot_unref(u->property_match);
+        u->freezer_query = u->b->lib.sd_bus_slot_unref(u->freezer_query);
+        u->timestamp_query = u->b->lib.sd_bus_slot_unref(u->timestamp_query);
+        u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
+        u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
+        u->call = u->b->lib.sd_bus_slot_unref(u->call);
+}
+
 static void disconnect_bus(struct systemd_bus *b, int error)
 {
         loop_watch_free(b->watch);
         b->watch = NULL;
-        for (struct systemd_unit *u = b->units; u; u = u->next) {
-                u->property_match = b->lib.sd_bus_slot_unref(u->property_match);
-                u->freezer_query = b->lib.sd_bus_slot_unref(u->freezer_query);
-                u->timestamp_query = b->lib.sd_bus_slot_unref(u->timestamp_query);
-                u->state_query = b->lib.sd_bus_slot_unref(u->state_query);
-                u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
-                u->call = b->lib.sd_bus_slot_unref(u->call);
-        }
+        for (struct systemd_unit *u = b->units; u; u = u->next)
+                release_slots(u);
         b->job_match = b->lib.sd_bus_slot_unref(b->job_match);
         b->name_owner_match = b->lib.sd_bus_slot_unref(b->name_owner_match);
         b->bus = b->lib.sd_bus_close_unref(b->bus);
@@ -347,14 +351,8 @@ void systemd_unit_free(struct systemd_unit *u)
 {
         if (!u)
                 return;
-        if (u->b->lib.handle) {
-                u->b->lib.sd_bus_slot_unref(u->property_match);
-                u->b->lib.sd_bus_slot_unref(u->freezer_query);
-                u->b->lib.sd_bus_slot_unref(u->timestamp_query);
-                u->b->lib.sd_bus_slot_unref(u->state_query);
-                u->b->lib.sd_bus_slot_unref(u->load_query);
-                u->b->lib.sd_bus_slot_unref(u->call);
-        }
+        if (u->b->lib.handle)
+                release_slots(u);
         if (u->b->next == u)
                 u->b->next = u->next;
         LL_DELETE(u->b->units, u);
