@@ -78,7 +78,6 @@ static int parse_options(int argc, char **argv, struct witness_process *p)
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        (void)user;
         config_print_error(stderr, file, line, text);
 }
 
@@ -180,7 +179,6 @@ static void load_cluster_states(struct witness_process *p)
 
 static void on_shutdown_signal(uv_signal_t *signal, int number)
 {
-        (void)number;
         uv_stop(signal->loop);
 }
 

@@ -267,7 +267,6 @@ static void on_alloc_buffer(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_bu
 {
         struct witness_process *p = udp->data;
 
-        (void)suggested;
         *ret_buffer = uv_buf_init((char *)p->input, sizeof(p->input));
 }
 

@@ -536,7 +536,6 @@ static void maintain_table(struct director *d)
 
 static instant no_deadline(const struct director *d)
 {
-        (void)d;
         return INSTANT_NEVER;
 }
 

@@ -63,7 +63,6 @@ static void on_readable(void *user, int events)
 {
         struct action *a = user;
 
-        (void)events;
         if (!read_output(a)) {
                 loop_watch_free(a->output_watch);
                 a->output_watch = NULL;

@@ -96,7 +96,6 @@ bool resource_cgroup_contains(const char *path, pid_t pid)
 
 static bool is_valid_pid(pid_t pid, void *user)
 {
-        (void)user;
         return pid > 0;
 }
 
@@ -107,7 +106,6 @@ bool resource_cgroup_has_members(const char *path)
 
 static bool kill_pid(pid_t pid, void *user)
 {
-        (void)user;
         if (pid > 0)
                 kill(pid, SIGKILL);
         return false;
@@ -182,7 +180,6 @@ static void on_cgroup_events(void *user, int events)
 {
         struct resource_cgroup_waiter *w = user;
 
-        (void)events;
         if (!read_populated_flag(w->fd))
                 w->on_empty(w->user);
 }

@@ -288,7 +288,6 @@ static void on_query_readable(void *user, int events)
         struct crm_query *query = user;
         ssize_t n = recv(query->fd, query->text, sizeof(query->text) - 1, MSG_DONTWAIT);
 
-        (void)events;
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n <= 0 || query->is_waiting) {
@@ -308,7 +307,6 @@ static void on_connection(void *user, int events)
         struct crm_tools *t = user;
         int fd = accept4(t->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
-        (void)events;
         for (size_t i = 0; fd != -1 && i < QUERIES_MAX; i++) {
                 struct crm_query *query = &t->queries[i];
                 if (query->fd != -1)

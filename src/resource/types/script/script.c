@@ -124,7 +124,6 @@ static span action_timeout(const struct program_resource *p, enum program_action
 
         /* Only the status action uses this timeout. The start and stop actions are limited by the resource's
          * timer. */
-        (void)action;
         return own.us > 0 ? own : STATUS_TIMEOUT;
 }
 

@@ -128,7 +128,6 @@ static void process_messages(struct systemd_bus *b)
 
 static void on_readable(void *user, int events)
 {
-        (void)events;
         process_messages(user);
 }
 
@@ -138,7 +137,6 @@ static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error
         const char *job, *name, *result;
         uint32_t id;
 
-        (void)ret_error;
         if (b->lib.sd_bus_message_read(m, "uoss", &id, &job, &name, &result) < 0)
                 return 0;
         for (struct systemd_unit *u = b->units; u; u = b->next) {
@@ -152,8 +150,6 @@ static int on_properties_changed(sd_bus_message *m, void *user, sd_bus_error *re
 {
         struct systemd_unit *u = user;
 
-        (void)m;
-        (void)ret_error;
         u->events->on_changed(u->user);
         return 0;
 }
@@ -178,7 +174,6 @@ static int on_version_reply(sd_bus_message *m, void *user, sd_bus_error *ret_err
         const char *version;
         char *end;
 
-        (void)ret_error;
         if (b->lib.sd_bus_message_get_error(m) || b->lib.sd_bus_message_read(m, "v", "s", &version) <= 0)
                 return 0;
         b->major = (unsigned)strtoul(version + (version[0] == 'v'), &end, 10);
@@ -224,7 +219,6 @@ static int on_name_owner_changed(sd_bus_message *m, void *user, sd_bus_error *re
         struct systemd_bus *b = user;
         const char *name, *old, *new;
 
-        (void)ret_error;
         if (b->lib.sd_bus_message_read(m, "sss", &name, &old, &new) < 0 || !new[0])
                 return 0;
         subscribe_to_manager(b);
@@ -441,7 +435,6 @@ static int on_freezer_reply(sd_bus_message *m, void *user, sd_bus_error *ret_err
         struct systemd_unit *u = user;
         const char *freezer;
 
-        (void)ret_error;
         if (!u->b->lib.sd_bus_message_get_error(m) &&
             u->b->lib.sd_bus_message_read(m, "v", "s", &freezer) > 0)
                 u->state.frozen = strcmp(freezer, "running") != 0 && strcmp(freezer, "thawing") != 0;
@@ -452,7 +445,6 @@ static int on_timestamp_reply(sd_bus_message *m, void *user, sd_bus_error *ret_e
 {
         struct systemd_unit *u = user;
 
-        (void)ret_error;
         if (!u->b->lib.sd_bus_message_get_error(m))
                 u->b->lib.sd_bus_message_read(m, "v", "t", &u->state.active_since);
         return 0;
@@ -467,7 +459,6 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
         uint32_t job;
         int r;
 
-        (void)ret_error;
         u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
         if (parse_error_reply(u->b, m, &error, &text)) {
                 /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because
@@ -509,7 +500,6 @@ static int on_unit_properties(sd_bus_message *m, void *user, sd_bus_error *ret_e
         const sd_bus_error *error = u->b->lib.sd_bus_message_get_error(m);
         struct unit_command command;
 
-        (void)ret_error;
         u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
         if (error)
                 u->events->on_load_failed(u->user, error->message ? error->message : error->name);
@@ -530,7 +520,6 @@ static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         const char *load = "bad-name";
         const char *path = NULL;
 
-        (void)ret_error;
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
         if (error)
                 u->events->on_load_failed(u->user, error->message ? error->message : error->name);
@@ -552,7 +541,6 @@ static int on_command_reply(sd_bus_message *m, void *user, sd_bus_error *ret_err
         const char *text = "";
         enum systemd_error error;
 
-        (void)ret_error;
         u->call = u->b->lib.sd_bus_slot_unref(u->call);
         if (parse_error_reply(u->b, m, &error, &text)) {
                 u->events->on_command_failed(u->user, u->command, error, text);
@@ -677,7 +665,6 @@ static int on_shutdown_delay_unit_reply(sd_bus_message *m, void *user, sd_bus_er
         struct systemd_bus *b = user;
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
 
-        (void)ret_error;
         if (error && strcmp(error->name, "org.freedesktop.systemd1.UnitExists") != 0)
                 log_warning(
                         "cannot tell systemd to stop havend before its services at shutdown, so services might stop before haven has moved them to another node: %s",
