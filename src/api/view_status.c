@@ -331,6 +331,15 @@ static void print_plain_nodes(const struct styled_output *out, const struct view
         fputc('\n', out->to);
 }
 
+/* Returns whether a group is meant to fail over, but could not. havend then includes `stops` in `survives`. */
+static bool has_group_without_failover(const struct view *v)
+{
+        for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
+                if (g->forecast.answer == SURVIVES_NO && !g->everywhere && g->eligibility_count > 1)
+                        return true;
+        return false;
+}
+
 /* Unless `verbose` is set, prints only the quorum and what needs attention. */
 static void print_cluster(const struct styled_output *out, const struct view *v, bool verbose)
 {
@@ -355,10 +364,7 @@ static void print_cluster(const struct styled_output *out, const struct view *v,
         if (v->survives[0] && (verbose || !tolerant)) {
                 print_label(out, "tolerance");
                 print_styled(out, tolerant ? STYLE_NONE : STYLE_WARN, v->survives);
-                /* Append `stops`, which names a group that one node failure would stop, unless the message
-                 * already contains it. An empty `stops` is skipped too, because strstr() always finds the
-                 * empty string. */
-                if (!strstr(v->survives, v->stops)) {
+                if (v->stops[0] && !has_group_without_failover(v)) {
                         print_styled(out, STYLE_WARN, "; but ");
                         print_styled(out, STYLE_WARN, v->stops);
                 }

@@ -376,6 +376,7 @@ void core_failover_forecast_view(const struct core *core, instant now, struct vi
                 if (!v->stops[0])
                         text_format(v->stops, sizeof(v->stops), "if %s fails, %s stops",
                                     core->config->node[f[g].active].name, core->config->group[g].name);
+                /* api/view_status.c and the dashboard append `stops` themselves in all other cases. */
                 text_format(v->survives, sizeof(v->survives),
                             "failover is not assured: %s, although the quorum has enough votes", v->stops);
         }

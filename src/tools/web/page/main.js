@@ -17,8 +17,10 @@ const explained = { of: "", text: "" }; /* why a group is where it is, as long a
 const DETAILS = /^#(group|node|login|maintenance|alerts|server)(?:\/(.+))?$/;
 let drawn;
 
-function tolerance({ survives, stops }) {
-    return survives.includes(stops) ? survives : `${survives}; but ${stops}`;
+/* If a group is meant to fail over, but could not, havend includes `stops` in `survives`. */
+function tolerance({ quorum: { survives, stops }, groups }) {
+    const included = groups.some((g) => g.survives === false && !g.everywhere && g.eligibility.length > 1);
+    return stops && !included ? `${survives}; but ${stops}` : survives;
 }
 
 function drawHead(view) {
@@ -32,7 +34,7 @@ function drawHead(view) {
     return [h("p", { class: "name" }, h("b", {}, view.cluster), h("small", {}, ` as seen by ${view.self} `), drawWho()),
             h("h1", { role: "status", class: bad ? "broken" : "" }, title),
             h("p", { class: "sum" }, known.live
-                ? `${online} of ${many(view.nodes.length, "node")} online, ${running} of ${many(view.groups.length, "group")} started; ${tolerance(view.quorum)}; ${view.promise}`
+                ? `${online} of ${many(view.nodes.length, "node")} online, ${running} of ${many(view.groups.length, "group")} started; ${tolerance(view)}; ${view.promise}`
                 : `${known.trouble}; showing the state as of ${clock(known.wall)}`)];
 }
 
