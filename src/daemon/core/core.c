@@ -265,11 +265,7 @@ static bool are_files_in_doubt(void *user, const char *group)
 
 static bool is_node_offline(void *user, int node)
 {
-        const struct core *core = user;
-        char text[CLUSTER_TEXT_SIZE];
-
-        return cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) ==
-               NODE_OFFLINE;
+        return core_is_offline(user, node, instant_now());
 }
 
 bool core_has_network_link(const struct core *core, int node, instant now)
@@ -347,9 +343,7 @@ static int find_other_possible_owner(void *user, const char *group, struct engin
 {
         const struct core *core = user;
         int g = config_find_group(core->config, group);
-        const struct assignment *a =
-                g < 0 ? NULL
-                      : document_find_group_const(cluster_document(core->cluster), core->config->group[g].id);
+        const struct assignment *a = g < 0 ? NULL : core_assignment(core, g);
 
         for (uint8_t i = 0; a && i < a->unconfirmed_count; i++)
                 if (a->unconfirmed[i].node != core->self)

@@ -232,6 +232,17 @@ struct core {
 /* Returns whether a network link to the node works. Serial and disk links carry no problem reports and no notes. */
 bool core_has_network_link(const struct core *core, int node, instant now);
 
+/* lookup.c */
+enum node_state core_node_state(const struct core *core, int node, instant now);
+bool core_is_offline(const struct core *core, int node, instant now);
+/* Returns false for this node, for a removed node and for an offline node. */
+bool core_is_online_peer(const struct core *core, int node, instant now);
+/* Returns the index of the group with this ID, or -1. */
+int core_group_index(const struct config *config, uint32_t id);
+bool core_group_has_node(const struct config_group *g, int node);
+/* Returns the group's entry in the replicated state, or NULL. */
+const struct assignment *core_assignment(const struct core *core, int group);
+
 /* dispatch.c */
 /* Passes the event to the state machine and carries out the resulting actions. This function reads the clock
  * and sets the event's time.

@@ -78,14 +78,6 @@ static void propagate_lease_expiry(struct core *core)
         engine_renew_lease(core->engine, end);
 }
 
-static bool is_group_configured(const struct core *core, uint32_t group)
-{
-        for (size_t i = 0; i < core->config->group_count; i++)
-                if (core->config->group[i].id == group)
-                        return true;
-        return false;
-}
-
 /* Tries to free the shared memory entry of a group that is no longer configured, and returns whether the
  * entry is free.
  *
@@ -128,7 +120,7 @@ static void read_shared_state(struct core *core, struct cluster_shared_state *re
                  * exited, so stop the group. */
                 if (shared_entry_get_state(&g->state) == SHARED_ENTRY_FROZEN)
                         shared_group_begin_release(g);
-                bool gone = !is_group_configured(core, g->group) && try_free_removed_group(core, i);
+                bool gone = core_group_index(core->config, g->group) < 0 && try_free_removed_group(core, i);
                 bool releasing = shared_entry_get_state(&g->state) == SHARED_ENTRY_RELEASING;
                 ownership->group = g->group;
                 ownership->state = gone        ? OWNERSHIP_NONE
@@ -274,14 +266,12 @@ static void process_event(struct core *core, const struct cluster_event *event)
 
 static void update_fencing(struct core *core)
 {
-        char text[CLUSTER_TEXT_SIZE];
-
         fencer_refresh_cache(core->fencer, core->config);
         core_unfence_update(core);
         for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++)
                 if (fencer_get_outcome_text(core->fencer, i)[0] &&
                     cluster_fence_state(core->cluster, i) == FENCE_NONE &&
-                    cluster_node_state(core->cluster, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)
+                    !core_is_offline(core, i, instant_now()))
                         fencer_clear_outcome(core->fencer, i);
 }
 

@@ -240,7 +240,6 @@ static void start_config_sync_if_due(void)
 void core_admin_tick(struct core *core)
 {
         instant now = instant_now();
-        char text[CLUSTER_TEXT_SIZE];
         uint32_t online = 0;
 
         if (instant_reached(now, admin.open_until))
@@ -248,9 +247,7 @@ void core_admin_tick(struct core *core)
         if (!admin.has_version)
                 return;
         for (size_t i = 0; i < core->config->node_count; i++)
-                online |= (uint32_t)(cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)) !=
-                                     NODE_OFFLINE)
-                          << i;
+                online |= (uint32_t)!core_is_offline(core, (int)i, now) << i;
         if (online & ~admin.online)
                 request_config_sync();
         admin.online = online;

@@ -13,13 +13,11 @@ bool core_is_arbiter_change(const struct core *core, const struct config *fresh)
 static bool are_enough_nodes_online(const struct core *core, const struct config *fresh, FILE *to)
 {
         unsigned voters = 0, staying = 0;
-        char text[CLUSTER_TEXT_SIZE];
 
         for (uint8_t i = 0; i < core->settings->node_count; i++) {
                 const char *name = core->config->node[i].name;
                 bool stays = config_find_node(fresh, name) >= 0;
-                if (stays &&
-                    cluster_node_state(core->cluster, i, instant_now(), text, sizeof(text)) == NODE_OFFLINE) {
+                if (stays && core_is_offline(core, i, instant_now())) {
                         fprintf(to, "cannot change the arbiter while node %s is offline\n", name);
                         return false;
                 }

@@ -342,10 +342,8 @@ static bool are_node_changes_allowed(struct core *core, const struct config *fre
         }
         for (size_t i = 0; i < core->config->node_count; i++) {
                 const struct config_node *n = &core->config->node[i];
-                char text[CLUSTER_TEXT_SIZE];
-                if (n->name[0] == '\0' || config_find_node(fresh, n->name) >= 0 || (int)i == core->self ||
-                    cluster_node_state(core->cluster, (uint8_t)i, instant_now(), text, sizeof(text)) ==
-                            NODE_OFFLINE)
+                if (!core_is_online_peer(core, (int)i, instant_now()) ||
+                    config_find_node(fresh, n->name) >= 0)
                         continue;
                 fprintf(to, "cannot remove node %s while it is online; stop havend there first\n", n->name);
                 may = false;
@@ -375,11 +373,9 @@ static const char *apply_node_changes(struct core *core, const struct config *fr
 static bool new_config_keeps_working_link(const struct core *core, const struct config *fresh, int node)
 {
         instant now = instant_now();
-        char text[CLUSTER_TEXT_SIZE];
         span silent;
 
-        if (node == core->self || core->config->node[node].name[0] == '\0' ||
-            cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) == NODE_OFFLINE)
+        if (!core_is_online_peer(core, node, now))
                 return true;
         for (int l = 0; l < (int)core->config->link_count; l++)
                 if (config_link_is_unchanged(core->config, fresh, l, core->self, node) &&
@@ -461,11 +457,8 @@ static bool apply_key_changes(struct core *core, const struct keyring *keys, FIL
  * would then elect its own leader. */
 static bool would_keys_exclude_node(const struct core *core, int node, const struct keyring *keys)
 {
-        char text[CLUSTER_TEXT_SIZE];
-
         return node != core->self && !transport_keyring_has_peer_key(core->transport, node, keys) &&
-               cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) !=
-                       NODE_OFFLINE;
+               !core_is_offline(core, node, instant_now());
 }
 
 static bool has_keys_of_all_online_nodes(const struct core *core, const struct keyring *keys, FILE *to)

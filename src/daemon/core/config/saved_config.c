@@ -38,11 +38,9 @@ static void on_config_error(void *user, const char *file, int line, const char *
  * needs no lease, so it is the only type of running group whose entry is SHARED_ENTRY_FREE. */
 static bool defines_group(const struct config *c, struct shared_group *g)
 {
-        for (size_t i = 0; i < c->group_count; i++)
-                if (c->group[i].id == g->group)
-                        return c->group[i].everywhere ==
-                               (shared_entry_get_state(&g->state) == SHARED_ENTRY_FREE);
-        return false;
+        int i = core_group_index(c, g->group);
+
+        return i >= 0 && c->group[i].everywhere == (shared_entry_get_state(&g->state) == SHARED_ENTRY_FREE);
 }
 
 static bool defines_running_groups(const struct config *c, struct shared_state *shared)

@@ -292,14 +292,12 @@ static bool accept_loss_of_promotable_resources(struct core *core, const struct 
 {
         int group = config_find_group(core->config, request->group),
             node = config_find_node(core->config, request->node);
-        char why[CLUSTER_TEXT_SIZE];
         bool accepted = false;
 
         if (!request->accept_loss || group < 0 || node < 0)
                 return false;
         const struct config_group *g = &core->config->group[group];
-        if (!memchr(g->node, node, g->node_count) ||
-            cluster_node_state(core->cluster, (uint8_t)node, instant_now(), why, sizeof(why)) != NODE_ONLINE)
+        if (!core_group_has_node(g, node) || core_node_state(core, node, instant_now()) != NODE_ONLINE)
                 return false;
         for (size_t i = 0; i < g->resource_count; i++)
                 accepted |= config_as_ocf(&g->resource[i])->promotable &&
@@ -382,11 +380,8 @@ void core_handle_command(void *user, const struct request *request, struct api_r
 
 static bool has_online_node(const struct core *core, const struct config_group *g)
 {
-        char text[CLUSTER_TEXT_SIZE];
-
         for (size_t i = 0; i < g->node_count; i++)
-                if (cluster_node_state(core->cluster, (uint8_t)g->node[i], instant_now(), text,
-                                       sizeof(text)) == NODE_ONLINE)
+                if (core_node_state(core, g->node[i], instant_now()) == NODE_ONLINE)
                         return true;
         return false;
 }

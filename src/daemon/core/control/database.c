@@ -170,7 +170,6 @@ static int resolve_target_node(const struct core *core, const struct request *r,
 {
         int group = core_find_group(core, r->group, text, size);
         int node = group < 0 ? group : r->node[0] ? core_find_node(core, r->node, text, size) : core->self;
-        char detail[CLUSTER_TEXT_SIZE];
 
         if (node < 0)
                 return node;
@@ -178,14 +177,13 @@ static int resolve_target_node(const struct core *core, const struct request *r,
         const char *name = core->config->node[node].name;
         if (!config_replicated_resource(g) || config_replicated_resource(g)->kind == RESOURCE_DRBD)
                 text_format(text, size, "group %s has no postgresql, mariadb or mysql section", g->name);
-        else if (!memchr(g->node, node, g->node_count))
+        else if (!core_group_has_node(g, node))
                 text_format(text, size, "%s is not a node of group %s", name, g->name);
         else if (data_operation_from_name(r->operation) == DATA_OP_COUNT)
                 text_format(text, size, "there is no database operation '%s'", r->operation);
         else if (r->duration.us / 1000000 >= UINT32_MAX)
                 text_format(text, size, "the duration is too long; specify a shorter one");
-        else if (node != core->self && cluster_node_state(core->cluster, (uint8_t)node, instant_now(), detail,
-                                                          sizeof(detail)) == NODE_OFFLINE)
+        else if (node != core->self && core_is_offline(core, node, instant_now()))
                 text_format(text, size, "%s is offline", name);
         else
                 return node;

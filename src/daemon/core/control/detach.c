@@ -30,7 +30,7 @@ static bool group_prevents_detach(const struct core *core, int group, char *text
 {
         const struct config_group *g = &core->config->group[group];
 
-        for (size_t i = 0; memchr(g->node, core->self, g->node_count) && i < g->resource_count; i++) {
+        for (size_t i = 0; core_group_has_node(g, core->self) && i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 if (!why_resource_needs_havend(r))
                         continue;

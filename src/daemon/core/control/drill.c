@@ -98,24 +98,12 @@ bool core_drill_is_running(const struct core *core, uint32_t group)
         return core->drill && core->drill->group == group;
 }
 
-/* Returns the index of the group whose failover is being tested, or -1 if a reload has removed the group. */
-static int find_drill_group(const struct core *core, const struct failover_drill *d)
-{
-        for (size_t i = 0; i < core->config->group_count; i++)
-                if (core->config->group[i].id == d->group)
-                        return (int)i;
-        return -1;
-}
-
 static bool has_failover_target(const struct core *core, const struct config_group *g,
                                 const struct assignment *a)
 {
-        char text[CLUSTER_TEXT_SIZE];
-
         for (size_t i = 0; i < g->node_count; i++)
                 if (g->node[i] != core->self && !(a->failed & 1ULL << g->node[i]) &&
-                    cluster_node_state(core->cluster, g->node[i], instant_now(), text, sizeof(text)) ==
-                            NODE_ONLINE)
+                    core_node_state(core, g->node[i], instant_now()) == NODE_ONLINE)
                         return true;
         return false;
 }
@@ -190,7 +178,7 @@ static void format_service_endpoint(const struct config_group *g, char *text, si
 static void end_drill(struct core *core, const char *text)
 {
         struct failover_drill *d = core->drill;
-        int group = find_drill_group(core, d);
+        int group = core_group_index(core->config, d->group);
 
         core->drill = NULL;
         free(d);
@@ -210,8 +198,7 @@ static void begin_drill(struct core *core, const struct request *request, int gr
         *d = (struct failover_drill){
                 .group = core->config->group[group].id, .began = instant_now(), .reply = reply};
         text_copy(d->who, sizeof(d->who), request->who[0] ? request->who : "an unknown user");
-        d->epoch = document_find_group_const(cluster_document(core->cluster), core->config->group[group].id)
-                           ->epoch;
+        d->epoch = core_assignment(core, group)->epoch;
         core->drill = d;
         snprintf(text, sizeof(text), "%s started a failover drill; simulating a failure on this node",
                  d->who);
@@ -288,7 +275,7 @@ void core_drill_update(struct core *core)
 
         if (!d)
                 return;
-        int group = find_drill_group(core, d);
+        int group = core_group_index(core->config, d->group);
         const char *name = group < 0 ? "the group" : core->config->group[group].name;
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), d->group);
         if (d->reply && group >= 0 && a && a->owner != core->self && a->owner != NODE_NONE) {

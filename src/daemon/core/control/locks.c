@@ -182,10 +182,7 @@ static bool may_join_cgroup(const struct lock_client *c, const char *name)
 
         if (name[0] == LOCK_NAME_PREFIX)
                 return lock && strcmp(lock->name, name) == 0;
-        for (size_t g = 0; c->uid == 0 && g < config->group_count; g++)
-                if (strcmp(config->group[g].name, name) == 0)
-                        return true;
-        return false;
+        return c->uid == 0 && config_find_group(config, name) >= 0;
 }
 
 static void move_client_to_cgroup(struct lock_client *c, const char *name)

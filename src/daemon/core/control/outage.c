@@ -57,8 +57,7 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
                 return false;
         uint8_t group = (uint8_t)__builtin_ctzll(obstacle.groups);
         const struct cluster_group *g = &core->settings->group[group];
-        if (obstacle.target == document_find_group_const(cluster_document(core->cluster), g->id)->owner &&
-            obstacle.target != NODE_NONE) {
+        if (obstacle.target == core_assignment(core, group)->owner && obstacle.target != NODE_NONE) {
                 text_format(
                         text, size,
                         "group %s cannot move now: %s; nothing was changed; to move it anyway, add --force",

@@ -9,7 +9,7 @@
 static void format_not_local_error(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
 
         if (a && a->owner != NODE_NONE && a->owner != core->self)
                 text_format(text, size, "group %s is assigned to %s; run the command on that node", g->name,

@@ -76,12 +76,11 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
 static uint8_t choose_node_for_freeze_status(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
 
         if (a && a->owner != NODE_NONE && a->owner < core->config->node_count)
                 return a->owner;
-        return g->node_count == 0 || memchr(g->node, core->self, g->node_count) ? (uint8_t)core->self
-                                                                                : g->node[0];
+        return g->node_count == 0 || core_group_has_node(g, core->self) ? (uint8_t)core->self : g->node[0];
 }
 
 void core_freezing_view(const struct core *core, int group, struct view_freeze_forecast *ret_view)
@@ -140,7 +139,7 @@ static void warn_if_group_unfreezable(const struct core *core, int group, const 
         char object[PROBLEM_OBJECT_SIZE], why[PROBLEM_TEXT_SIZE];
         struct problem_sink about = *to;
 
-        if (!config_relies_on_freezing(g) || !memchr(g->node, core->self, g->node_count) ||
+        if (!config_relies_on_freezing(g) || !core_group_has_node(g, core->self) ||
             !find_local_freeze_obstacle(core, group, why, sizeof(why)))
                 return;
         text_format(object, sizeof(object), "group %s", g->name);

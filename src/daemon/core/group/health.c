@@ -199,7 +199,7 @@ static const struct problem *find_disqualifying_problem(const struct core *core,
                         /* Skip this problem, because evaluate_node_checks() already handles the node's own
                          * checks, and does so without a delay. */
                         continue;
-                return g->everywhere || !memchr(g->node, core->self, g->node_count) ||
+                return g->everywhere || !core_group_has_node(g, core->self) ||
                                        runs_colocated_group(core, group)
                                ? NULL
                                : p;
@@ -209,13 +209,9 @@ static const struct problem *find_disqualifying_problem(const struct core *core,
 
 static void prune_removed_groups(const struct config *config, struct group_id_set *groups)
 {
-        for (size_t i = groups->count; i-- > 0;) {
-                bool exists = false;
-                for (size_t g = 0; g < config->group_count; g++)
-                        exists |= config->group[g].id == groups->id[i];
-                if (!exists)
+        for (size_t i = groups->count; i-- > 0;)
+                if (core_group_index(config, groups->id[i]) < 0)
                         group_set_update(groups, groups->id[i], false);
-        }
 }
 
 /* Reports the changes of interfaces that leave the node not ready, for which the engine sends no report. */
@@ -236,7 +232,7 @@ bool core_health_runs_check_everywhere(const struct core *core, int group, const
 {
         const struct config_group *g = &core->config->group[group];
 
-        return check->everywhere && memchr(g->node, core->self, g->node_count);
+        return check->everywhere && core_group_has_node(g, core->self);
 }
 
 static bool is_check_lacking(struct core *core, const struct config_check *check, bool runs_group,
@@ -342,8 +338,7 @@ void core_health_update(struct core *core)
         core_health_update_local_services(core);
         for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
                 uint32_t id = core->config->group[g].id;
-                const struct assignment *a =
-                        document_find_group_hinted(cluster_document(core->cluster), id, (size_t)g);
+                const struct assignment *a = core_assignment(core, g);
                 bool failed = a && a->failed & 1ULL << core->self;
                 /* If the record of the group's failure on this node has just disappeared, an operator has run
                  * `haven clear`, possibly on another node. That usually follows a repair, so repeat this
@@ -372,7 +367,7 @@ void core_health_update(struct core *core)
 static void report_all_eligibility(struct core *core, const char *text)
 {
         for (size_t g = 0; g < core->config->group_count; g++)
-                if (memchr(core->config->group[g].node, core->self, core->config->group[g].node_count))
+                if (core_group_has_node(&core->config->group[g], core->self))
                         core_report_eligibility(core, (int)g, text);
 }
 

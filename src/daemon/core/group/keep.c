@@ -134,7 +134,7 @@ void core_keep_raise_problems(struct core *core, const struct problem_sink *to)
 {
         for (int i = 0; i < (int)core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                if (g->policy.keep_connections.us && memchr(g->node, core->self, g->node_count))
+                if (g->policy.keep_connections.us && core_group_has_node(g, core->self))
                         raise_group_problem(core, i, *to);
         }
 }

@@ -21,8 +21,7 @@ static struct suspension get_group_suspension(const struct core *core, int group
 
 static struct maintenance get_group_maintenance(const struct core *core, int group)
 {
-        const struct assignment *a = document_find_group_hinted(cluster_document(core->cluster),
-                                                                core->config->group[group].id, (size_t)group);
+        const struct assignment *a = core_assignment(core, group);
 
         return a ? a->maintenance : (struct maintenance){0};
 }

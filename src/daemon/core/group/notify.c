@@ -65,10 +65,9 @@ struct notifier {
 
 static const char *group_name_by_id(const struct core *core, uint32_t group)
 {
-        for (size_t i = 0; i < core->config->group_count; i++)
-                if (core->config->group[i].id == group)
-                        return core->config->group[i].name;
-        return NULL;
+        int i = core_group_index(core->config, group);
+
+        return i < 0 ? NULL : core->config->group[i].name;
 }
 
 static struct notify_state *get_notify_state(struct core *core, uint32_t group)
@@ -104,7 +103,7 @@ static enum ownership_state get_ownership_state(const struct core *core, uint32_
 static enum notify_role get_current_role(const struct core *core, int group, enum notify_role before)
 {
         uint32_t id = core->config->group[group].id;
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), id);
+        const struct assignment *a = core_assignment(core, group);
 
         if (core->exiting)
                 return NOTIFY_ROLE_STOP;
@@ -220,7 +219,7 @@ void core_notify_update(struct core *core)
 {
         for (size_t g = 0; g < core->config->group_count; g++) {
                 const struct config_group *group = &core->config->group[g];
-                if (!group->notify || !memchr(group->node, core->self, group->node_count))
+                if (!group->notify || !core_group_has_node(group, core->self))
                         continue;
                 if (!core->notifier && !(core->notifier = calloc(1, sizeof(*core->notifier))))
                         return;

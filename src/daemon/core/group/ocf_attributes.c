@@ -53,22 +53,13 @@ static const char *get_attribute(void *user, const char *name)
         return r ? (const char *)r->bytes + strlen(name) + 1 : NULL;
 }
 
-static bool is_online_peer(const struct core *core, size_t node)
-{
-        char text[CLUSTER_TEXT_SIZE];
-
-        return (int)node != core->self && core->config->node[node].name[0] &&
-               cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) !=
-                       NODE_OFFLINE;
-}
-
 static bool is_replication_pending(void *user, const char *name, int *ret_node)
 {
         struct core *core = user;
         uint64_t key = alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name);
 
         for (size_t i = 0; i < core->config->node_count; i++)
-                if (is_online_peer(core, i) && core->monitoring &&
+                if (core_is_online_peer(core, (int)i, instant_now()) && core->monitoring &&
                     !alert_state_peer_has_record(core->monitoring->alert_state, key, (int)i)) {
                         *ret_node = (int)i;
                         return true;
@@ -78,13 +69,9 @@ static bool is_replication_pending(void *user, const char *name, int *ret_node)
 
 static bool is_synced_with_peers(void *user)
 {
-        struct core *core = user;
+        const struct core *core = user;
 
-        for (size_t i = 0; i < core->config->node_count; i++)
-                if (is_online_peer(core, i) && core->monitoring &&
-                    !alert_state_is_peer_synced(core->monitoring->alert_state, (int)i))
-                        return false;
-        return core->monitoring != NULL;
+        return core->monitoring && monitoring_is_synced_with_peers(core->monitoring, instant_now());
 }
 
 static uint32_t get_node_incarnation(void *user, int node)

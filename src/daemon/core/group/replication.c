@@ -24,11 +24,6 @@ void core_replication_set_keys(struct core *core, const struct keyring *keys)
         key_derive_replication_password(keys, core->data_secret);
 }
 
-static bool group_has_node(const struct config_group *g, int node)
-{
-        return memchr(g->node, node, g->node_count) != NULL;
-}
-
 /* Returns whether the local database server should be stopped because the group is stopped (`haven stop`).
  * The primary stops first, and the replicas stop when there is no primary left to replicate from. */
 static bool should_stop_server(const struct core *core, const struct config_group *g,
@@ -53,19 +48,15 @@ static bool has_failover_target(const struct core *core, uint8_t group)
 
 static struct replica_placement get_replica_placement(const struct core *core, uint8_t group)
 {
-        const struct assignment *a = document_find_group_hinted(cluster_document(core->cluster),
-                                                                core->config->group[group].id, group);
+        const struct assignment *a = core_assignment(core, group);
         const struct replica_view *view = engine_get_replica_view(core->engine, group);
         struct replica_placement p = {0};
 
         if (a && a->owner == core->self && a->from != NODE_NONE && a->from != core->self &&
             cluster_group_state_on_node(core->cluster, group, a->from, instant_now()) == GROUP_STARTED &&
             what_if_is_switchover(core->cluster, group, a->from)) {
-                struct state_reason reason;
-
                 p.switchover = a->epoch;
-                p.primary_is_leaving =
-                        cluster_node_status(core->cluster, a->from, instant_now(), &reason) == NODE_LEAVING;
+                p.primary_is_leaving = core_node_state(core, a->from, instant_now()) == NODE_LEAVING;
         }
         if (!epoch_is_none(p.switchover) || (view && view->unresponsive))
                 p.has_alternative = has_failover_target(core, group);
@@ -83,7 +74,7 @@ void core_replication_update(struct core *core)
                 struct replica_placement placement = get_replica_placement(core, (uint8_t)i);
                 engine_set_replica_placement(core->engine, (int)i, &placement);
                 engine_set_replication(core->engine, (int)i,
-                                       group_has_node(g, core->self) ? &instructions : NULL,
+                                       core_group_has_node(g, core->self) ? &instructions : NULL,
                                        should_stop_server(core, g, &instructions));
         }
 }
@@ -160,7 +151,7 @@ void core_restore_database_names(struct core *core)
                 /* A database is always the group's first resource. */
                 struct config_resource *r = g->resource;
                 if (!config_replicated_resource(g) || !config_replicated_path(r)[0] ||
-                    !group_has_node(g, core->self))
+                    !core_group_has_node(g, core->self))
                         continue;
                 if (access(PATH_FORMAT("%s/%s.%s/memory", core->data_dir, g->name, r->name), F_OK) == 0)
                         /* This node already has a record of the database under its configured name, so the
@@ -236,12 +227,10 @@ static const char *role_name_on_node(const struct core *core, int group, int nod
                 [DATA_ROLE_FAILED] = "failed",
         };
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
-        char text[CLUSTER_TEXT_SIZE];
 
         if (node == core->self)
                 return own && own->has_report ? roles[own->status.role] : "unknown";
-        if (cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) ==
-            NODE_OFFLINE)
+        if (core_is_offline(core, node, instant_now()))
                 return "offline";
         if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node, instant_now()) ==
             GROUP_STARTED)
@@ -436,9 +425,8 @@ void core_mirrors_update(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a =
-                        document_find_group_hinted(cluster_document(core->cluster), g->id, i);
-                if (!needs_owner(g) || !memchr(g->node, core->self, g->node_count))
+                const struct assignment *a = core_assignment(core, (int)i);
+                if (!needs_owner(g) || !core_group_has_node(g, core->self))
                         continue;
                 bool moves = a && is_switchover_pending(core, (int)i, a);
                 uint8_t holder = !a ? NODE_NONE : a->from != NODE_NONE ? a->from : a->owner;

@@ -131,14 +131,12 @@ json_t *monitoring_remote_checks_json(const struct monitoring *mon)
         const struct core *core = mon->core;
         const struct config *c = core->config;
         json_t *report = json_array();
-        char text[CLUSTER_TEXT_SIZE];
 
         for (int node = 0; node < (int)c->node_count; node++) {
                 const struct config_node *n = &c->node[node];
                 if (node == core->self || !n->name[0])
                         continue;
-                bool online = cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text,
-                                                 sizeof(text)) != NODE_OFFLINE;
+                bool online = !core_is_offline(core, node, instant_now());
                 for (size_t k = 0; k < n->check_count; k++)
                         append_check_json(mon, node, online, NULL, &n->check[k], report);
                 for (const struct config_group *g = c->group; online && g < c->group + c->group_count; g++)

@@ -154,17 +154,6 @@ static void announce_problem_cleared(struct monitoring *mon, const struct proble
                                             get_problem_subject(p), text);
 }
 
-static bool is_offline(const struct core *core, const char *name, instant now)
-{
-        char text[CLUSTER_TEXT_SIZE];
-
-        for (int i = 0; name[0] && i < (int)core->config->node_count; i++)
-                if (i != core->self && strcmp(core->config->node[i].name, name) == 0)
-                        return cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)) ==
-                               NODE_OFFLINE;
-        return false;
-}
-
 /* Returns whether the announced problem `p` might still exist. That is the case if it is in the current
  * problem list. It is also the case if too little is known about the problem's node: the node is offline, its
  * problem report or a check result is missing, or it has problems that are not confirmed yet. */
@@ -181,7 +170,8 @@ static bool problem_may_still_exist(const struct core *core, const struct proble
                     (strcmp(other->code, "readiness-unknown") == 0 && strcmp(other->object, p->object) == 0))
                         return true;
         }
-        return is_offline(core, p->node, now);
+        int node = p->node[0] ? config_find_node(core->config, p->node) : -1;
+        return node >= 0 && node != core->self && core_is_offline(core, node, now);
 }
 
 /* Announces as resolved each problem that has been missing from the problem list for long enough. Problems

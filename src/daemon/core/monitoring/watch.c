@@ -370,15 +370,11 @@ static bool should_run_watch_locally(const struct core *core, const struct confi
                !cluster_is_group_parked(core->cluster, (uint8_t)g);
 }
 
-static bool is_synced_with_peers(const struct monitoring *mon, instant now)
+bool monitoring_is_synced_with_peers(const struct monitoring *mon, instant now)
 {
-        struct core *core = mon->core;
-        char text[CLUSTER_TEXT_SIZE];
-
-        for (int i = 0; i < (int)core->config->node_count; i++)
-                if (i != core->self && core->config->node[i].name[0] &&
-                    !alert_state_is_peer_synced(mon->alert_state, i) &&
-                    cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)) != NODE_OFFLINE)
+        for (int i = 0; i < (int)mon->core->config->node_count; i++)
+                if (!alert_state_is_peer_synced(mon->alert_state, i) &&
+                    core_is_online_peer(mon->core, i, now))
                         return false;
         return true;
 }
@@ -392,7 +388,7 @@ static enum alert_queue_role get_alert_delivery_role(const struct monitoring *mo
         if (instant_reached(now, instant_add(mon->leader_since, NEW_LEADER_ALERT_DELAY_MAX)))
                 return ALERT_QUEUE_LEADER;
         return instant_reached(now, instant_add(mon->leader_since, NEW_LEADER_ALERT_DELAY_MIN)) &&
-                               is_synced_with_peers(mon, now)
+                               monitoring_is_synced_with_peers(mon, now)
                        ? ALERT_QUEUE_LEADER
                        : ALERT_QUEUE_STANDBY;
 }

@@ -47,6 +47,8 @@ struct monitoring {
 };
 
 struct watch_time monitoring_now(void);
+/* Returns whether the replicated alert state is synchronized with every online node. */
+bool monitoring_is_synced_with_peers(const struct monitoring *mon, instant now);
 /* Starts a short timer after which any due notifications are sent. Call this when the state of a monitored
  * service or an alert suppression has changed. */
 void monitoring_schedule_notifications(struct monitoring *mon);

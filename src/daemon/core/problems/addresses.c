@@ -42,25 +42,13 @@
 _Static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
                "the survey has room for all nodes and groups");
 
-static bool has_node(const struct config_group *g, int node)
-{
-        return memchr(g->node, node, g->node_count) != NULL;
-}
-
 static uint64_t node_group_mask(const struct core *core, int node)
 {
         uint64_t groups = 0;
 
         for (size_t g = 0; g < core->config->group_count; g++)
-                groups |= (uint64_t)has_node(&core->config->group[g], node) << g;
+                groups |= (uint64_t)core_group_has_node(&core->config->group[g], node) << g;
         return groups;
-}
-
-static bool is_online(const struct core *core, int node, instant now)
-{
-        char text[CLUSTER_TEXT_SIZE];
-
-        return cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
 /* Returns a copy of the problem sink `to` for reporting a fault of `object` that affects the groups in the
@@ -164,7 +152,7 @@ static void raise_interface_fault(const struct core *core, const struct problem_
 static enum address_holder get_address_holder(const struct core *core, int group, instant now, int *ret_owner)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
         char text[CLUSTER_TEXT_SIZE];
         enum group_state state = cluster_group_state(core->cluster, (uint8_t)group, now, text, sizeof(text));
 
@@ -175,7 +163,7 @@ static enum address_holder get_address_holder(const struct core *core, int group
                 return a->owner == core->self ? HOLDER_SELF : HOLDER_PEER;
         }
         for (size_t i = 0; state == GROUP_STOPPED && i < g->node_count; i++)
-                if (!is_online(core, g->node[i], now))
+                if (core_is_offline(core, g->node[i], now))
                         /* A node of the group is offline, so the group might be running on the other side of
                          * a network partition. */
                         return HOLDER_UNKNOWN;
@@ -186,7 +174,7 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                                         struct interface_faults *faults)
 {
         const struct config_group *g = &core->config->group[group];
-        uint64_t bit = (uint64_t)has_node(g, core->self) << group;
+        uint64_t bit = (uint64_t)core_group_has_node(g, core->self) << group;
         enum address_holder holder = HOLDER_UNKNOWN;
         size_t index = 0;
         int owner = -1;
@@ -312,8 +300,8 @@ static void update_isolation_score(struct core *core, struct neighbor *n, const 
         if (n->replies >= REPLIES_TO_RECOVER || (!n->is_essential && n->misses > 0))
                 n->isolated = false;
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                bool is_peer =
-                        i != core->self && node_group_mask(core, i) & n->groups && is_online(core, i, now);
+                bool is_peer = i != core->self && node_group_mask(core, i) & n->groups &&
+                               !core_is_offline(core, i, now);
                 bool down = is_peer && link_is_down(core, i, link, now),
                      silent = is_peer && node_reports_problem(core, i, object);
 

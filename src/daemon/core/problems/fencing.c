@@ -33,7 +33,6 @@ static void check_fence_limit(const struct core *core, uint8_t node, struct prob
 static void check_fence_devices(struct core *core, const struct problem_sink *to)
 {
         struct fence_prober_input view = {.config = core->config};
-        char text[CLUSTER_TEXT_SIZE];
 
         /* Do not test the fence devices until the cluster has confirmed this node's index. The test of a
          * poison pill device writes to the disk slot with that index, which until then might belong to
@@ -42,8 +41,7 @@ static void check_fence_devices(struct core *core, const struct problem_sink *to
                 return;
         for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {
                 view.fencing |= cluster_fence_state(core->cluster, i) == FENCE_RUNNING;
-                if (i == core->self ||
-                    cluster_node_state(core->cluster, i, to->now, text, sizeof(text)) == NODE_OFFLINE)
+                if (i == core->self || core_is_offline(core, i, to->now))
                         continue;
                 view.targets |= 1ULL << i;
                 check_fence_limit(core, i, *to);
@@ -90,7 +88,7 @@ static bool needs_lease_filter(const struct config_group *g, int node)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_ADDRESS)
-                        return memchr(g->node, node, g->node_count) != NULL;
+                        return core_group_has_node(g, node);
         return false;
 }
 

@@ -16,13 +16,6 @@
 #define TRANSITION_TIME_MAX span_s(25)
 #define OUTAGE_GAP_MAX      span_s(5) /* A longer time without a lease is the problem no-quorum. */
 
-static enum node_state node_state(const struct core *core, uint8_t node, instant now)
-{
-        struct state_reason reason;
-
-        return cluster_node_status(core->cluster, node, now, &reason);
-}
-
 /* Returns whether the state is temporary and normally ends without an operator's action. */
 static bool is_transient_state(enum group_state state, enum reason_code code)
 {
@@ -95,7 +88,7 @@ static void raise_everywhere_group_problems(const struct core *core, int group,
                 enum group_state state =
                         cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], to->now);
                 struct state_reason reason = {0};
-                if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE ||
+                if (state == GROUP_STARTED || core_node_state(core, g->node[i], to->now) != NODE_ONLINE ||
                     cluster_is_spare_node_for_group(core->cluster, (uint8_t)group, g->node[i]))
                         continue;
                 failed |= state == GROUP_FAILED;
@@ -191,7 +184,7 @@ static void raise_replica_problems(const struct core *core, int group, uint8_t p
                 uint8_t node = g->node[i];
                 bool known = node == core->self && own && own->has_report;
                 if (node == primary || (current | g->asynchronous) & 1ULL << node ||
-                    node_state(core, node, to->now) == NODE_OFFLINE)
+                    core_is_offline(core, node, to->now))
                         continue;
                 if (complete && (!known || own->status.role == DATA_ROLE_REPLICA))
                         continue;
@@ -237,7 +230,7 @@ static bool has_been_down_for_long(struct core *core, int group, instant now)
 static void raise_enabled_group_problems(struct core *core, int group, const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
         struct state_reason reason;
         enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, to->now, &reason);
         /* The source of a switchover serves while it waits for the target. */

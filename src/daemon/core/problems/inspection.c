@@ -65,7 +65,7 @@ static const struct problem_type *const finding_types[] = {
 int core_group_running_node(const struct core *core, int group, instant now)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
         struct state_reason reason;
 
         return !g->everywhere && a && a->owner != NODE_NONE &&
@@ -77,7 +77,7 @@ int core_group_running_node(const struct core *core, int group, instant now)
 
 static bool is_member(const struct config_group *g, int node)
 {
-        return !g->everywhere && memchr(g->node, node, g->node_count);
+        return !g->everywhere && core_group_has_node(g, node);
 }
 
 bool core_is_standby_for(const struct core *core, int group)

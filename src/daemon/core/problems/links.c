@@ -218,10 +218,9 @@ static uint32_t check_peers_and_get_online_mask(const struct core *core, const s
         uint32_t online = 0;
 
         for (int node = 0; node < (int)core->config->node_count; node++) {
-                struct state_reason reason;
                 if (node == core->self || !core->config->node[node].name[0])
                         continue;
-                if (cluster_node_status(core->cluster, (uint8_t)node, to->now, &reason) != NODE_OFFLINE) {
+                if (!core_is_offline(core, node, to->now)) {
                         online |= 1U << node;
                         continue;
                 }

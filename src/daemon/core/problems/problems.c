@@ -65,14 +65,6 @@ void core_problems_close(struct core *core)
         free(p);
 }
 
-bool core_is_online_peer(const struct core *core, int node, instant now)
-{
-        char text[CLUSTER_TEXT_SIZE];
-
-        return node != core->self && core->config->node[node].name[0] &&
-               cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
-}
-
 static const struct problem_list *get_node_problem_report(const struct core *core, int node, instant now)
 {
         span max_age = span_max(REPORT_MAX_AGE, span_multiply(cluster_timing(core->cluster).heartbeat, 20));

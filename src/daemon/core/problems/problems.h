@@ -30,7 +30,6 @@ void core_problems_view(struct core *core, struct view *v);
  * core_problems_write_report() returns false if there is nothing to send. */
 bool core_problems_write_report(struct core *core, int node, struct writer *w);
 void core_problems_read_report(struct core *core, int node, struct reader *r);
-bool core_is_online_peer(const struct core *core, int node, instant now);
 
 /* Each of these functions examines one area, and adds the problems that it finds to `to`
  * (base/problem/problem.h). All of them are called each time the problem list is rebuilt, with `to->node` set

@@ -29,7 +29,7 @@ static bool has_exclusive_data(const struct config_group *g)
 
 static bool needs_storage_access(const struct core *core, const struct config_group *g)
 {
-        return has_exclusive_data(g) && memchr(g->node, core->self, g->node_count);
+        return has_exclusive_data(g) && core_group_has_node(g, core->self);
 }
 
 static bool uses_unfencing(const struct core *core)
@@ -72,10 +72,9 @@ void core_unfence_close(struct core *core)
  * are unknown. A cluster lock never does. */
 static bool may_use_storage(const struct config *c, const struct cluster_ownership *ownership)
 {
-        for (size_t i = 0; i < c->group_count; i++)
-                if (c->group[i].id == ownership->group)
-                        return has_exclusive_data(&c->group[i]);
-        return !ownership->lock[0];
+        int group = core_group_index(c, ownership->group);
+
+        return group < 0 ? !ownership->lock[0] : has_exclusive_data(&c->group[group]);
 }
 
 /* Returns whether groups on this node are using the shared storage that fencing protects, are still stopping,
@@ -99,10 +98,7 @@ static enum unfencer_storage_use get_shared_storage_use(const struct core *core)
 
 static bool is_online_peer(const struct core *core, uint8_t node)
 {
-        char text[CLUSTER_TEXT_SIZE];
-
-        return node != NODE_NONE && node != core->self &&
-               cluster_node_state(core->cluster, node, instant_now(), text, sizeof(text)) != NODE_OFFLINE;
+        return node != NODE_NONE && node != core->self && !core_is_offline(core, node, instant_now());
 }
 
 static bool has_different_config(const struct core *core, uint8_t node)
@@ -117,8 +113,7 @@ static bool unfencing_might_lock_out_owner(const struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a =
-                        document_find_group_const(cluster_document(core->cluster), g->id);
+                const struct assignment *a = core_assignment(core, (int)i);
                 if (a && has_exclusive_data(g) &&
                     (has_different_config(core, a->from) ||
                      (a->from == NODE_NONE && has_different_config(core, a->owner))))
@@ -202,7 +197,7 @@ void core_unfence_reload(struct core *core)
 void core_unfence_recheck_access(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
 
         if (!a || !needs_storage_access(core, g) || !is_online_peer(core, a->from))
                 return;

@@ -7,6 +7,7 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
+#include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/types/ocf/storage_health.h"
 
@@ -148,12 +149,11 @@ static void explain_no_failover_target(const struct core *core, int group, struc
 static bool has_spare_replica(const struct core *core, int group, uint8_t active, uint8_t target, instant now)
 {
         const struct cluster_group *g = &core->settings->group[group];
-        struct state_reason reason;
 
         for (uint8_t i = 0; i < g->node_count; i++) {
                 uint8_t node = g->node[i];
                 if (node != active && node != target && !(g->asynchronous & 1ULL << node) &&
-                    cluster_node_status(core->cluster, node, now, &reason) != NODE_OFFLINE &&
+                    !core_is_offline(core, node, now) &&
                     cluster_replica_report(core->cluster, (uint8_t)group, node).state > REPLICA_DATA_NONE)
                         return true;
         }
@@ -245,14 +245,9 @@ static void adjust_forecasts_for_dependencies(const struct core *core,
 
 static uint8_t active_node(const struct core *core, int group, instant now)
 {
-        const struct cluster_group *g = &core->settings->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
-        struct state_reason reason;
+        int node = cluster_has_lease(core->cluster, now) ? core_group_running_node(core, group, now) : -1;
 
-        if (g->everywhere || !a || a->admin != GROUP_ENABLED || !cluster_has_lease(core->cluster, now) ||
-            cluster_group_status(core->cluster, (uint8_t)group, now, &reason) != GROUP_STARTED)
-                return NODE_NONE;
-        return a->owner;
+        return node >= 0 && core_assignment(core, group)->admin == GROUP_ENABLED ? (uint8_t)node : NODE_NONE;
 }
 
 static void forecast_all_groups(const struct core *core, instant now,

@@ -302,7 +302,6 @@ void core_collect_cluster_events(void *user, int count, struct api_reply *reply)
 {
         struct core *core = user;
         instant now = instant_now();
-        char text[CLUSTER_TEXT_SIZE];
 
         if (core->event_collector->request || count > EVENTS_PER_NODE_MAX) {
                 api_reply_send(
@@ -329,9 +328,7 @@ void core_collect_cluster_events(void *user, int count, struct api_reply *reply)
         for (size_t i = 0; i < request->timeline.n; i++)
                 entry[i].node = core->self;
         for (size_t i = 0; i < core->config->node_count; i++) {
-                request->answer[i].wanted = (int)i != core->self && core->config->node[i].name[0] &&
-                                            cluster_node_state(core->cluster, (uint8_t)i, now, text,
-                                                               sizeof(text)) != NODE_OFFLINE;
+                request->answer[i].wanted = core_is_online_peer(core, (int)i, now);
                 request->answer[i].at = now;
         }
         uv_timer_init(core->loop, &request->timer);

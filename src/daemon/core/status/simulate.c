@@ -16,17 +16,10 @@ static const char *node_name_or_empty(const struct core *core, uint8_t node)
         return node == NODE_NONE ? "" : core->config->node[node].name;
 }
 
-static bool is_node_online(const struct core *core, uint8_t node, instant now)
-{
-        char text[CLUSTER_TEXT_SIZE];
-
-        return cluster_node_state(core->cluster, node, now, text, sizeof(text)) != NODE_OFFLINE;
-}
-
 bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
 {
         struct quorum_status s = cluster_quorum_status(core->cluster, now);
-        bool counts = is_node_online(core, node, now) && cluster_is_voter(core->cluster, node);
+        bool counts = !core_is_offline(core, node, now) && cluster_is_voter(core->cluster, node);
 
         return s.votes - counts >= s.needed;
 }
@@ -46,8 +39,7 @@ bool core_failover_would_be_blocked(const struct core *core, const struct cluste
 
 static uint8_t group_owner(const struct core *core, int group)
 {
-        const struct assignment *a =
-                document_find_group_const(cluster_document(core->cluster), core->settings->group[group].id);
+        const struct assignment *a = core_assignment(core, group);
 
         return a ? a->owner : NODE_NONE;
 }
@@ -237,7 +229,7 @@ void core_describe_groups_at_risk(const struct core *core, int failures, char *t
                 uint8_t owner = group_owner(core, g);
                 /* Simulate only the failure of owners that are online. An offline owner has already
                  * failed. */
-                if (owner != NODE_NONE && is_node_online(core, owner, now))
+                if (owner != NODE_NONE && !core_is_offline(core, owner, now))
                         owners |= 1ULL << owner;
         }
         for (uint8_t i = 0; failures > 0 && i < nodes; i++)

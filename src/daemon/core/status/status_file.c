@@ -172,8 +172,7 @@ static enum haven_state local_group_state(struct core *core, int group,
 static void fill_status_file_group(struct core *core, int group, struct status_file_group *to)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a =
-                document_find_group_hinted(cluster_document(core->cluster), g->id, (size_t)group);
+        const struct assignment *a = core_assignment(core, group);
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
         const struct cluster_ownership *ownership = NULL;
 

@@ -253,7 +253,7 @@ static void fill_group_status(struct core *core, int group, instant now, struct 
                                                          [VERIFICATION_PENDING] = "pending",
                                                          [VERIFICATION_FAILED] = "failed"};
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        const struct assignment *a = core_assignment(core, group);
         struct state_reason reason;
         enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, now, &reason);
 
@@ -495,7 +495,6 @@ void core_notify_status_change(struct core *core)
         const struct document *d = cluster_document(core->cluster);
         instant now = instant_now();
         uint32_t hash = 2166136261U;
-        char text[CLUSTER_TEXT_SIZE];
 
         if ((!core->api || !api_has_view_subscribers(core->api)) &&
             (!core->readonly_api || !api_has_view_subscribers(core->readonly_api)))
@@ -503,7 +502,7 @@ void core_notify_status_change(struct core *core)
         add_to_hash(&hash, cluster_leader(core->cluster));
         add_to_hash(&hash, d->maintenance);
         for (size_t i = 0; i < core->config->node_count; i++) {
-                add_to_hash(&hash, cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)));
+                add_to_hash(&hash, core_node_state(core, (int)i, now));
                 add_to_hash(&hash, d->member[i].maintenance.on + 2U * d->member[i].detached);
         }
         for (size_t i = 0; i < core->config->group_count; i++) {

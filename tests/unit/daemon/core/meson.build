@@ -4,6 +4,7 @@ test('core-locks', executable('test-core-locks', 'locks_test.c', '../../../../sr
                               dependencies: [state, cluster, config, heartbeat, vip, resource, monitor, disk, fence, api,
                                              libhaven_dep, cmocka]), suite: 'unit')
 test('core-database-formats', executable('test-core-database-formats', 'database_formats_test.c', '../../../../src/daemon/core/control/database.c',
+                                         '../../../../src/daemon/core/lookup.c',
                                          '../../../../src/daemon/core/status/gather_events.c', '../../cluster/sample.c', include_directories: inc,
                                          c_args: ['-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
                                                   '-Dcluster_node_state=node_is_online'],
