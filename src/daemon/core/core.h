@@ -21,6 +21,7 @@
 #include "api/api.h"
 #include "api/journal.h"
 #include "base/child/supervised.h"
+#include "base/path.h"
 #include "base/system/protection.h"
 #include "cluster/arbiter/fence_arbiter.h"
 #include "cluster/cluster.h"
@@ -43,6 +44,9 @@
  * several events from every group. */
 #define CORE_EVENT_QUEUE_MAX      256
 #define CORE_PENDING_COMMANDS_MAX CLUSTER_PENDING_COMMANDS_MAX
+
+/* The path of a file in the run directory, which is valid until the end of the enclosing block. */
+#define CORE_RUN_PATH(core, name) PATH_FORMAT("%s/%s", (core)->options.run_dir, name)
 
 struct core_queued_event {
         struct cluster_event event;
@@ -577,8 +581,8 @@ const char *core_confirm_finish_reload(struct core *core, struct config *old);
 /* Makes the unconfirmed reload permanent. Returns 0, or -ENOENT if no reload is waiting for confirmation. */
 int core_confirm_reload(struct core *core);
 /* Returns whether the configuration file holds a reload that was not confirmed before its deadline. If so,
- * `path` receives the name of the saved previous configuration, which must be used instead. */
-bool core_confirm_has_expired(const struct core *core, char path[static PATH_SIZE]);
+ * the previous configuration in PATH_ROLLBACK_CONFIG must be used instead. */
+bool core_confirm_has_expired(const struct core *core);
 /* Resumes the wait for `haven confirm` that the previous haven-core had begun. Called at startup. */
 void core_confirm_resume_waiting(struct core *core);
 

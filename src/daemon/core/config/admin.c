@@ -350,10 +350,10 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
  * directory, and contains "ID DEADLINE" (tools/admin/version_store.c). */
 static bool read_confirm_deadline(const struct core *core, instant *ret_deadline)
 {
-        char path[PATH_SIZE], line[64] = "";
+        char line[64] = "";
 
-        if (!admin.has_version || path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) != 0 ||
-            file_read(path, line, sizeof(line) - 1) <= 0)
+        if (!admin.has_version ||
+            file_read(CORE_RUN_PATH(core, PATH_APPLY_DEADLINE), line, sizeof(line) - 1) <= 0)
                 return false;
         *ret_deadline = (instant){strtoll(line + strcspn(line, " "), NULL, 10)};
         return true;

@@ -29,29 +29,19 @@
 
 static void save_rollback_file(const struct core *core)
 {
-        char path[PATH_SIZE], *text = NULL, *before = config_reparsable_text(core->rollback_config);
-        int error = path_join(core->options.run_dir, PATH_ROLLBACK_CONFIG, path);
-        int n = error ? -1
-                      : asprintf(&text, ROLLBACK_HEADER_FORMAT "%s", core->confirm_deadline.us,
-                                 core->config->digest, before);
+        auto_free char *before = config_reparsable_text(core->rollback_config);
+        char *text = NULL;
+        int n = asprintf(&text, ROLLBACK_HEADER_FORMAT "%s", core->confirm_deadline.us, core->config->digest,
+                         before);
+        int error = n < 0 ? -ENOMEM
+                          : file_replace(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG), text, (size_t)n, 0600);
 
-        free(before);
-        if (!error)
-                error = n < 0 ? -ENOMEM : file_replace(path, text, (size_t)n, 0600);
         if (error)
                 log_warning(
                         "cannot write %s/%s: %s; if the haven-core process restarts before you run 'haven confirm', the reload will not be reverted",
                         core->options.run_dir, PATH_ROLLBACK_CONFIG, strerror(-error));
         if (n >= 0)
                 free(text);
-}
-
-static void remove_rollback_file(const struct core *core)
-{
-        char path[PATH_SIZE];
-
-        if (path_join(core->options.run_dir, PATH_ROLLBACK_CONFIG, path) == 0)
-                unlink(path);
 }
 
 static void log_reload_reverted(struct core *core)
@@ -76,7 +66,7 @@ static void on_confirm_timeout(uv_timer_t *timer)
         core->rollback_config = NULL;
         struct config *unconfirmed = core_apply_config(core, before, NULL, NULL);
         if (!unconfirmed) {
-                remove_rollback_file(core);
+                unlink(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
                 core_log_event(
                         core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
                         fits ? "no operator confirmed the reload in time, but the new configuration stays in effect, because groups that it added are running; to revert it, stop those groups, restore the previous file and run 'haven reload'"
@@ -106,7 +96,7 @@ void core_confirm_prepare_rollback(struct core *core, struct config *old, span c
         if (core->rollback_config)
                 save_rollback_file(core);
         else
-                remove_rollback_file(core);
+                unlink(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
 }
 
 const char *core_confirm_finish_reload(struct core *core, struct config *old)
@@ -130,7 +120,7 @@ int core_confirm_reload(struct core *core)
                 uv_timer_stop(&core->confirm_timer);
         config_free(core->rollback_config);
         core->rollback_config = NULL;
-        remove_rollback_file(core);
+        unlink(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
         core_log_event(core, "config", CODE_RELOAD_CONFIRMED, "", 0, "the reload was confirmed");
         return 0;
 }
@@ -141,25 +131,22 @@ static void on_config_error(void *user, const char *file, int line, const char *
 }
 
 /* Reads the first line of the file that holds the previous configuration. Stores the deadline for `haven
- * confirm`, which may be in the past, in *ret_at, and the file's name in `path`. Returns false if there is no
- * such file, or if the configuration file has been edited since the unconfirmed reload. */
-static bool read_rollback_header(const struct core *core, char path[static PATH_SIZE], instant *ret_at)
+ * confirm`, which may be in the past, in *ret_at. Returns false if there is no such file, or if the
+ * configuration file has been edited since the unconfirmed reload. */
+static bool read_rollback_header(const struct core *core, instant *ret_at)
 {
-        auto_fclose FILE *file = path_join(core->options.run_dir, PATH_ROLLBACK_CONFIG, path) == 0
-                                         ? file_open_stream(path)
-                                         : NULL;
+        auto_fclose FILE *file = file_open_stream(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
         uint64_t digest;
-        bool known =
-                file && fscanf(file, "# until %" SCNd64 " instead of %" SCNx64, &ret_at->us, &digest) == 2;
 
-        return known && digest == core->config->digest;
+        return file && fscanf(file, "# until %" SCNd64 " instead of %" SCNx64, &ret_at->us, &digest) == 2 &&
+               digest == core->config->digest;
 }
 
-bool core_confirm_has_expired(const struct core *core, char path[static PATH_SIZE])
+bool core_confirm_has_expired(const struct core *core)
 {
         instant at;
 
-        return read_rollback_header(core, path, &at) && instant_reached(instant_now(), at);
+        return read_rollback_header(core, &at) && instant_reached(instant_now(), at);
 }
 
 /* Loads the previous configuration that an earlier haven-core saved for an unconfirmed reload, and gives its
@@ -168,9 +155,9 @@ bool core_confirm_has_expired(const struct core *core, char path[static PATH_SIZ
  * it. */
 static struct config *load_rollback_config(const struct core *core, instant *ret_at)
 {
-        char path[PATH_SIZE];
+        const char *path = CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG);
         bool good;
-        struct config *before = read_rollback_header(core, path, ret_at)
+        struct config *before = read_rollback_header(core, ret_at)
                                         ? config_load_lenient(path, on_config_error, NULL, &good)
                                         : NULL;
 
@@ -203,5 +190,5 @@ void core_confirm_resume_waiting(struct core *core)
         if (before)
                 set_confirm_deadline(core, instant_max(at, instant_add(instant_now(), REVERT_DELAY_MIN)));
         else
-                remove_rollback_file(core);
+                unlink(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
 }

@@ -667,9 +667,8 @@ static void finish_request(struct reload_request *request, int error, char *text
 
 static void start_next_load(const struct reload_queue *reload)
 {
-        char candidate[PATH_SIZE] = "";
+        const char *candidate = CORE_RUN_PATH(reload->core, PATH_CANDIDATE_CONFIG);
 
-        (void)path_join(reload->core->options.run_dir, PATH_CANDIDATE_CONFIG, candidate);
         config_loader_start(reload->loader, reload->first->dry_run ? candidate : reload->core->config->path);
 }
 

@@ -12,6 +12,7 @@
  *   havend may have left running. The first haven-core must stop that group. */
 #include "daemon/core/core.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -174,34 +175,30 @@ static bool config_lacks_running_data_group(const struct core *core, const char 
 void core_select_startup_config(struct core *core)
 {
         struct shared_state *shared = core->inherited.shared;
-        char path[PATH_SIZE];
+        const char *path = CORE_RUN_PATH(core, PATH_RUNNING_CONFIG);
 
         if (shared->core <= 1) {
-                if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
-                    config_lacks_running_data_group(core, path))
+                if (config_lacks_running_data_group(core, path))
                         core->config_file_rejected = switch_to_saved_config(core, path);
                 return;
         }
-        if (core_confirm_has_expired(core, path) && switch_to_saved_config(core, path)) {
+        if (core_confirm_has_expired(core) &&
+            switch_to_saved_config(core, CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG))) {
                 core->reload_reverted = true;
                 return;
         }
         /* If the saved configuration does not match the running groups either, the configuration file stays
          * in effect. The supervisor then stops the unknown groups when the lease expires. */
-        if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
-            (!defines_running_groups(core->config, shared) || resources_changed_in_maintenance(core, path) ||
-             config_lacks_running_data_group(core, path)))
+        if (!defines_running_groups(core->config, shared) || resources_changed_in_maintenance(core, path) ||
+            config_lacks_running_data_group(core, path))
                 core->config_file_rejected = switch_to_saved_config(core, path);
 }
 
 void core_saved_config_write(struct core *core)
 {
-        char path[PATH_SIZE], *text = config_reparsable_text(core->config);
-        int error = path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path);
+        auto_free char *text = config_reparsable_text(core->config);
+        int error = file_replace(CORE_RUN_PATH(core, PATH_RUNNING_CONFIG), text, strlen(text), 0600);
 
-        if (!error)
-                error = file_replace(path, text, strlen(text), 0600);
-        free(text);
         if (error)
                 log_warning("cannot write %s/%s: %s", core->options.run_dir, PATH_RUNNING_CONFIG,
                             strerror(-error));
@@ -209,14 +206,10 @@ void core_saved_config_write(struct core *core)
 
 void core_saved_config_remove(const struct core *core)
 {
-        char path[PATH_SIZE];
-
-        if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0)
-                unlink(path);
+        unlink(CORE_RUN_PATH(core, PATH_RUNNING_CONFIG));
         /* Delete the deadline file of `haven apply --confirm`. If the change is still unconfirmed and this
          * file is missing, the next havend rolls the change back as soon as it starts. */
-        if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0)
-                unlink(path);
+        unlink(CORE_RUN_PATH(core, PATH_APPLY_DEADLINE));
 }
 
 void core_log_config_fallback(struct core *core)

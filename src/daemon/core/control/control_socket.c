@@ -175,10 +175,10 @@ void core_control_socket_reload(struct core *core)
  * *last_error. */
 static void recreate_socket_if_missing(struct core *core, const char *name, struct api **api, int *last_error)
 {
-        char path[PATH_SIZE];
+        const char *path = CORE_RUN_PATH(core, name);
         struct stat st;
 
-        if (path_join(core->options.run_dir, name, path) < 0 || lstat(path, &st) == 0 || errno != ENOENT)
+        if (lstat(path, &st) == 0 || errno != ENOENT)
                 return;
         api_free(*api);
         *api = NULL;
@@ -205,18 +205,15 @@ static void on_run_dir_timer(uv_timer_t *timer)
 
 int core_control_socket_open(struct core *core)
 {
-        char path[PATH_SIZE];
-        int error = path_join(core->options.run_dir, PATH_SOCKET, path);
+        const char *path = CORE_RUN_PATH(core, PATH_SOCKET);
+        int error = open_api_socket(core, path, false);
 
-        if (!error)
-                error = open_api_socket(core, path, false);
         if (error) {
                 log_error("cannot open control socket %s: %s", path, strerror(-error));
                 return error;
         }
-        error = path_join(core->options.run_dir, PATH_VIEW_SOCKET, path);
-        if (!error)
-                error = open_api_socket(core, path, true);
+        path = CORE_RUN_PATH(core, PATH_VIEW_SOCKET);
+        error = open_api_socket(core, path, true);
         if (error) /* Not fatal, because operators can read the status from the main socket. */
                 log_warning("cannot open read-only control socket %s: %s", path, strerror(-error));
         uv_timer_init(core->loop, &core->run_dir_timer);

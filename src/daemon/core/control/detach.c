@@ -59,7 +59,6 @@ static const char *find_detach_obstacle(const struct core *core)
 {
         struct shared_state *shared = core->inherited.shared;
         int32_t watchdog = atomic_load(&shared->watchdog_state);
-        char path[PATH_SIZE];
 
         if (core->detach_reply || core->restart_scheduled)
                 return "havend is already detaching or restarting";
@@ -76,7 +75,7 @@ static const char *find_detach_obstacle(const struct core *core)
                 return "fencing does not cut this node's power, so its groups would keep running after a failover; to upgrade or restart havend, use 'haven restart'";
         if (core->rollback_config)
                 return "a reload is waiting for confirmation; run 'haven confirm' first";
-        if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0 && access(path, F_OK) == 0)
+        if (access(CORE_RUN_PATH(core, PATH_APPLY_DEADLINE), F_OK) == 0)
                 return "a change by 'haven apply' is waiting for confirmation; run 'haven confirm' first";
         return NULL;
 }

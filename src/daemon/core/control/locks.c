@@ -352,16 +352,12 @@ static int listen_on(uv_pipe_t *server, const char *path)
 
 static void open_socket(struct lock_server *l)
 {
-        char path[PATH_SIZE];
-        int error = path_join(l->core->options.run_dir, PATH_LOCKS_SOCKET, path);
-
         l->server = malloc(sizeof(*l->server));
         if (!l->server)
                 abort(); /* Out of memory; the supervisor restarts this process. */
         uv_pipe_init(l->core->loop, l->server, 0);
         l->server->data = l;
-        if (!error)
-                error = listen_on(l->server, path);
+        int error = listen_on(l->server, CORE_RUN_PATH(l->core, PATH_LOCKS_SOCKET));
         if (error && error != l->error)
                 log_warning("cannot open socket %s/%s: %s; locks are unavailable on this node",
                             l->core->options.run_dir, PATH_LOCKS_SOCKET, strerror(-error));
@@ -384,10 +380,7 @@ int core_locks_open(struct core *core)
 
 void core_locks_ensure_socket(struct core *core)
 {
-        char path[PATH_SIZE];
-
-        if (path_join(core->options.run_dir, PATH_LOCKS_SOCKET, path) < 0 || access(path, F_OK) == 0 ||
-            errno != ENOENT)
+        if (access(CORE_RUN_PATH(core, PATH_LOCKS_SOCKET), F_OK) == 0 || errno != ENOENT)
                 return;
         uv_close((uv_handle_t *)core->locks->server, loop_free_handle);
         open_socket(core->locks);
@@ -396,15 +389,14 @@ void core_locks_ensure_socket(struct core *core)
 void core_locks_close(struct core *core)
 {
         struct lock_server *l = core->locks;
-        char path[PATH_SIZE];
 
         if (!l)
                 return;
         l->closing = true;
         while (l->first)
                 close_client(l->first);
-        if (!l->error && path_join(core->options.run_dir, PATH_LOCKS_SOCKET, path) == 0)
-                unlink(path);
+        if (!l->error)
+                unlink(CORE_RUN_PATH(core, PATH_LOCKS_SOCKET));
         uv_close((uv_handle_t *)l->server, loop_free_handle);
         uv_close((uv_handle_t *)&l->timer, loop_free_handle_data);
         core->locks = NULL;

@@ -398,15 +398,10 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 core_health_update_local_services(core);
 }
 
-static const char *check_results_file_path(const struct core *core, char path[static PATH_SIZE])
-{
-        path_join(core->options.run_dir, "checks", path);
-        return path;
-}
-
 int core_checks_open(struct core *core)
 {
-        char program[PATH_SIZE], path[PATH_SIZE];
+        const char *path = CORE_RUN_PATH(core, "checks");
+        char program[PATH_SIZE];
         bool any = false;
         int error;
 
@@ -418,15 +413,12 @@ int core_checks_open(struct core *core)
         error = path_find_program("haven-checker", program);
         if (!error)
                 error = checker_new(core->loop, program, on_check_result, core, &core->checker);
-        if (!error)
-                checker_load_states(
-                        core->checker,
-                        /* Load the results that the previous haven-core saved. Without that file, all
-                              * checks start as unknown. */
-                        check_results_file_path(core, path));
-        if (!error)
-                checker_enable_autosave(core->checker, check_results_file_path(core, path));
-        return error;
+        if (error)
+                return error;
+        /* Load the results that the previous haven-core saved. Without them, all checks start as unknown. */
+        checker_load_states(core->checker, path);
+        checker_enable_autosave(core->checker, path);
+        return 0;
 }
 
 static void start_group_checks(struct core *core, int group)

@@ -26,9 +26,7 @@ static struct restart_times get_restart_times_if_slow(const struct core *core, s
  * not needed after a power failure. */
 static void save_restart_times(const struct core *core)
 {
-        char path[PATH_SIZE];
-        FILE *file =
-                path_join(core->options.run_dir, PATH_RESTART_TIMES, path) == 0 ? fopen(path, "we") : NULL;
+        FILE *file = fopen(CORE_RUN_PATH(core, PATH_RESTART_TIMES), "we");
 
         for (size_t g = 0; file && g < core->config->group_count; g++) {
                 struct restart_times t = get_restart_times_if_slow(core, g);
@@ -71,11 +69,9 @@ static void parse_times_line(struct core *core, const char *line)
 
 void core_restart_times_load(struct core *core)
 {
-        char path[PATH_SIZE], text[GROUPS_MAX * LINE_SIZE + 1], *rest;
+        char text[GROUPS_MAX * LINE_SIZE + 1], *rest;
 
-        if (path_join(core->options.run_dir, PATH_RESTART_TIMES, path) < 0)
-                return;
-        (void)file_read_text(path, text, sizeof(text));
+        (void)file_read_text(CORE_RUN_PATH(core, PATH_RESTART_TIMES), text, sizeof(text));
         for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
                 parse_times_line(core, line);
 }

@@ -35,11 +35,8 @@ struct run_commands {
 
 static int open_lock_file(const struct core *core)
 {
-        char path[PATH_SIZE];
-
-        return path_join(core->options.run_dir, RUN_COMMANDS_LOCK_FILE, path) < 0
-                       ? -1
-                       : open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        return open(CORE_RUN_PATH(core, RUN_COMMANDS_LOCK_FILE), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW,
+                    0600);
 }
 
 void core_run_commands_ensure_file(struct core *core)

@@ -21,8 +21,7 @@
  * after a power failure. */
 static void save_start_times(const struct core *core)
 {
-        char path[PATH_SIZE];
-        FILE *file = path_join(core->options.run_dir, PATH_START_TIMES, path) == 0 ? fopen(path, "we") : NULL;
+        FILE *file = fopen(CORE_RUN_PATH(core, PATH_START_TIMES), "we");
 
         for (size_t g = 0; file && g < core->config->group_count; g++)
                 if (core->started[g].at.us > 0)
@@ -42,13 +41,13 @@ static void restore_start_time(struct core *core, uint32_t id, instant at)
 
 void core_start_times_load(struct core *core)
 {
-        char path[PATH_SIZE], text[GROUPS_MAX * LINE_SIZE + 1], *rest;
+        char text[GROUPS_MAX * LINE_SIZE + 1], *rest;
         uint32_t id;
         int64_t at;
 
-        if (core->inherited.shared->core <= 1 || path_join(core->options.run_dir, PATH_START_TIMES, path) < 0)
+        if (core->inherited.shared->core <= 1)
                 return;
-        (void)file_read_text(path, text, sizeof(text));
+        (void)file_read_text(CORE_RUN_PATH(core, PATH_START_TIMES), text, sizeof(text));
         for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
                 if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at) == 2)
                         restore_start_time(core, id, (instant){at});

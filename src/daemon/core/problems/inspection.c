@@ -246,16 +246,14 @@ static void add_addresses(json_t *request, const struct config *c)
 
 static json_t *boot_to_json(const struct core *core)
 {
-        char digest[24], running[PATH_SIZE], copy[PATH_SIZE], deadline[PATH_SIZE];
+        char digest[24], copy[PATH_SIZE];
 
         text_format(digest, sizeof(digest), "%llx", (unsigned long long)core->config->digest);
         json_t *boot = json_pack("{s:o, s:s, s:i}", "config", view_json_string(core->options.config),
                                  "digest", digest, "havend", (int)getppid());
-        if (!core->rollback_config && path_join(core->options.run_dir, PATH_APPLY_DEADLINE, deadline) == 0 &&
-            access(deadline, F_OK) == -1 &&
-            path_join(core->options.run_dir, PATH_RUNNING_CONFIG, running) == 0 &&
+        if (!core->rollback_config && access(CORE_RUN_PATH(core, PATH_APPLY_DEADLINE), F_OK) == -1 &&
             path_join(core->options.state_dir, PATH_LAST_CONFIG, copy) == 0) {
-                json_object_set_new(boot, "running", json_string(running));
+                json_object_set_new(boot, "running", json_string(CORE_RUN_PATH(core, PATH_RUNNING_CONFIG)));
                 json_object_set_new(boot, "copy", json_string(copy));
         }
         return boot;

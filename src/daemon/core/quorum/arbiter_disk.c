@@ -90,11 +90,11 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
 {
         const struct config *config = core->config;
         const struct shared_state *shared = core->inherited.shared;
-        char program[PATH_SIZE], lock[PATH_SIZE];
+        char program[PATH_SIZE];
         struct disk_setup setup = {.loop = core->loop,
                                    .program = program,
                                    .device = config->arbiter.device,
-                                   .lock = lock,
+                                   .lock = CORE_RUN_PATH(core, "disk.lock"),
                                    .cluster = config->cluster,
                                    .self = (uint8_t)core->self,
                                    .node_count = (uint8_t)config->node_count,
@@ -106,8 +106,6 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
                                    .user = core};
         int error = path_find_program("haven-disk", program);
 
-        if (!error)
-                error = path_join(core->options.run_dir, "disk.lock", lock);
         if (error)
                 return error;
         core_derive_disk_keys(core, keys, &setup.keys);

@@ -72,15 +72,14 @@ static void on_helper_exit(void *user, int status)
 
 static int spawn_helper(struct core *core)
 {
-        char program[PATH_SIZE], mark[PATH_SIZE], nodes[8], self[8];
+        char *mark = (char *)CORE_RUN_PATH(core, PILL_MARKER_FILE);
+        char program[PATH_SIZE], nodes[8], self[8];
         char *argv[] = {program, core->pill_device, (char *)core->config->cluster, nodes, self, mark, NULL};
         char *environment[] = {NULL};
         const struct child_setup setup = {
                 .argv = argv, .environment = environment, .stdin_fd = core->inherited.shared_fd};
         int error = path_find_program("haven-pill", program);
 
-        if (!error)
-                error = path_join(core->options.run_dir, PILL_MARKER_FILE, mark);
         if (error)
                 return error;
         snprintf(nodes, sizeof(nodes), "%zu", core->config->node_count);
@@ -145,13 +144,8 @@ void core_pill_update(struct core *core)
 
 int core_pill_open(struct core *core, const struct keyring *keys)
 {
-        char mark[PATH_SIZE];
-        int error = path_join(core->options.run_dir, PILL_MARKER_FILE, mark);
-
-        if (error)
-                return error;
         core_derive_disk_keys(core, keys, &core->pill_keys);
-        reset_if_pill_received(core, mark);
+        reset_if_pill_received(core, CORE_RUN_PATH(core, PILL_MARKER_FILE));
         const struct supervised_setup helper = {
                 .loop = core->loop,
                 .backoff = {.first = PILL_RESTART_DELAY, .max = PILL_RESTART_DELAY},

@@ -133,10 +133,7 @@ void core_status_file_open(struct core *core)
 
 void core_status_file_ensure_exists(struct core *core)
 {
-        char path[PATH_SIZE];
-
-        if (path_join(core->options.run_dir, STATUS_FILE_NAME, path) < 0 || access(path, F_OK) == 0 ||
-            errno != ENOENT)
+        if (access(CORE_RUN_PATH(core, STATUS_FILE_NAME), F_OK) == 0 || errno != ENOENT)
                 return;
         /* Readers notice that their file is unlinked, and open the new one. */
         core_status_file_close(core, false);
