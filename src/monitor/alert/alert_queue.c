@@ -219,9 +219,8 @@ static size_t collect_pending_notifications(const struct alert_destination *dest
         const struct alert_record *r;
         size_t count = 0;
 
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
-             from = r->key + 1) {
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));) {
                 struct notification n;
 
                 if (read_notification(r, &n) && strcmp(n.alert, dest->name) == 0 &&
@@ -240,9 +239,8 @@ static void drop_least_important_notification(struct alert_queue *queue)
         const struct alert_record *r, *victim = NULL;
         struct notification n, drop = {0};
 
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
-             from = r->key + 1)
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));)
                 if (read_notification(r, &n) &&
                     (victim == NULL || notification_has_lower_priority(&n, &drop))) {
                         victim = r;
@@ -620,16 +618,13 @@ static void update_destinations(struct alert_queue *queue)
 
         for (size_t i = 0; i < queue->config->alert_count; i++)
                 (void)find_or_add_destination(queue, queue->config->alert[i].name, "");
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
-                uint64_t key = r->key;
-
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));) {
                 if (read_notification(r, &n) && n.recipient[0] != '\0') {
                         (void)find_or_add_destination(queue, n.alert, n.recipient);
                         if (instant_wall_clock_us() - n.wall_us > RECIPIENT_RETRY_LIMIT_US)
-                                alert_state_erase(queue->alert_state, key, wall_clock_seconds());
+                                alert_state_erase(queue->alert_state, r->key, wall_clock_seconds());
                 }
-                from = key + 1;
         }
 }
 
@@ -739,22 +734,17 @@ static void erase_orphaned_records(struct alert_queue *queue)
 {
         const struct alert_record *r;
 
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
-                uint64_t key = r->key;
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));) {
                 struct notification n;
 
                 if (!read_notification(r, &n) || alert_queue_find_alert(queue, n.alert) == NULL)
-                        alert_state_erase(queue->alert_state, key, wall_clock_seconds());
-                from = key + 1;
+                        alert_state_erase(queue->alert_state, r->key, wall_clock_seconds());
         }
-        for (uint64_t from = 0; (r = alert_state_next_record(queue->alert_state,
-                                                             ALERT_RECORD_DELIVERY_HISTORY, from)) != NULL;) {
-                uint64_t key = r->key;
-
-                if (!is_configured_history_key(queue, key))
-                        alert_state_erase(queue->alert_state, key, wall_clock_seconds());
-                from = key + 1;
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_DELIVERY_HISTORY};
+             (r = alert_state_next(&at));) {
+                if (!is_configured_history_key(queue, r->key))
+                        alert_state_erase(queue->alert_state, r->key, wall_clock_seconds());
         }
 }
 
@@ -816,9 +806,8 @@ static void summarize_queue(const struct alert_queue *queue, struct queue_summar
         struct notification n;
 
         memset(q, 0, sizeof(*q));
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
-             from = r->key + 1) {
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));) {
                 q->count++;
                 if (notification_decode(r->bytes, r->size, &n) != 0)
                         continue;
@@ -840,9 +829,8 @@ static bool is_delivery_failing(const struct alert_destination *dest)
 
         if (dest->last_error[0] == '\0')
                 return false;
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(dest->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
-             from = r->key + 1)
+        for (struct alert_cursor at = {dest->queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));)
                 if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, dest->name) == 0 &&
                     strcmp(n.recipient, dest->recipient) == 0)
                         return true;

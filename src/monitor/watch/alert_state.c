@@ -213,12 +213,17 @@ bool alert_state_is_erased(const struct alert_state *state, uint64_t key)
         return r != NULL && r->erased;
 }
 
-const struct alert_record *alert_state_next_record(const struct alert_state *state,
-                                                   enum alert_record_type kind, uint64_t from)
+const struct alert_record *alert_state_next(struct alert_cursor *at)
 {
-        for (size_t i = lower_bound(state, from); i < state->count; i++)
-                if (state->record[i]->type == kind && !state->record[i]->erased)
-                        return state->record[i];
+        for (size_t i = lower_bound(at->state, at->next_key); !at->finished && i < at->state->count; i++) {
+                const struct alert_record *r = at->state->record[i];
+
+                if (r->type != at->type || r->erased)
+                        continue;
+                at->next_key = r->key + 1;
+                at->finished = r->key == UINT64_MAX;
+                return r;
+        }
         return NULL;
 }
 

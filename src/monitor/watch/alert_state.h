@@ -79,9 +79,18 @@ void alert_state_erase(struct alert_state *state, uint64_t key, uint32_t wall);
 const struct alert_record *alert_state_get(const struct alert_state *state, uint64_t key);
 /* Returns true if the key has a tombstone. */
 bool alert_state_is_erased(const struct alert_state *state, uint64_t key);
-/* Returns the first record of this type whose key is at least `from`, or NULL. Use this to iterate. */
-const struct alert_record *alert_state_next_record(const struct alert_state *state,
-                                                   enum alert_record_type kind, uint64_t from);
+
+/* Iterates over the records of one type in the order of their keys. Records may be added or erased meanwhile.
+ * Initialize only the first two members. */
+struct alert_cursor {
+        const struct alert_state *state;
+        enum alert_record_type type;
+        uint64_t next_key;
+        bool finished;
+};
+/* Returns NULL after the last record. */
+const struct alert_record *alert_state_next(struct alert_cursor *at);
+
 size_t alert_state_count(const struct alert_state *state, enum alert_record_type kind);
 /* Returns a number that increases with each change to this node's copy of the alert state. */
 uint32_t alert_state_sequence(const struct alert_state *state);

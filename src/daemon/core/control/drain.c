@@ -50,9 +50,8 @@ static int write_record(struct monitoring *mon, const char *endpoint, const stru
         writer_put_u64(&out, (uint64_t)now);
         text_format(name, sizeof(name), "%s %u", ip_format(&command->ip, address), command->port);
         file_saver_mark_dirty(mon->saver);
-        return alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_DRAIN, name),
-                               ALERT_RECORD_DRAIN, bytes, (size_t)(out.at - bytes),
-                               (uint32_t)(now / 1000000));
+        return monitoring_put_record(mon, alert_state_key(ALERT_RECORD_DRAIN, name), ALERT_RECORD_DRAIN,
+                                     bytes, (size_t)(out.at - bytes));
 }
 
 static size_t count_drained_servers(const struct director *d)
@@ -95,6 +94,7 @@ void core_apply_drains(struct core *core, const struct alert_record *changed)
 {
         const struct alert_state *state = core->monitoring ? core->monitoring->alert_state : NULL;
         struct drain_command about = {0};
+        const struct alert_record *r;
         size_t count = 0;
 
         if (!state || !core->engine || (changed && !read_record(changed, &about)))
@@ -102,8 +102,7 @@ void core_apply_drains(struct core *core, const struct alert_record *changed)
         struct drain_command *list = calloc(alert_state_count(state, ALERT_RECORD_DRAIN) + 1, sizeof(*list));
         if (!list)
                 abort();
-        for (const struct alert_record *r = alert_state_next_record(state, ALERT_RECORD_DRAIN, 0); r;
-             r = r->key == UINT64_MAX ? NULL : alert_state_next_record(state, ALERT_RECORD_DRAIN, r->key + 1))
+        for (struct alert_cursor at = {state, ALERT_RECORD_DRAIN}; (r = alert_state_next(&at));)
                 count += read_record(r, &list[count]) && (!changed || ip_equal(&list[count].ip, &about.ip));
         qsort(list, count, sizeof(*list), compare_by_age);
         for (size_t i = 0; i < count; i++)

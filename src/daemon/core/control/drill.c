@@ -59,9 +59,8 @@ static void write_drill_result(struct core *core, const struct drill_result *res
         writer_put_text(&out, result->to);
         writer_put_u64(&out, (uint64_t)result->wall_us);
         writer_put_u64(&out, (uint64_t)result->outage_us);
-        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, result->group),
-                        ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes),
-                        (uint32_t)(result->wall_us / 1000000));
+        monitoring_put_record(mon, alert_state_key(ALERT_RECORD_FAILOVER_TEST, result->group),
+                              ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes));
         file_saver_mark_dirty(mon->saver);
 }
 

@@ -135,8 +135,8 @@ static void write_maintenance_reason(struct monitoring *mon, const struct reques
         writer_put_text(&out, request->who);
         writer_put_text(&out, request->text);
         writer_put_u64(&out, request->duration.us ? (uint64_t)(now + request->duration.us) : 0);
-        alert_state_put(mon->alert_state, record_key_for_request(request), ALERT_RECORD_MAINTENANCE_REASON,
-                        bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+        monitoring_put_record(mon, record_key_for_request(request), ALERT_RECORD_MAINTENANCE_REASON, bytes,
+                              (size_t)(out.at - bytes));
 }
 
 void core_maintenance_record_reason(struct core *core, const struct request *request)
@@ -149,8 +149,7 @@ void core_maintenance_record_reason(struct core *core, const struct request *req
         if (mon && request->on)
                 write_maintenance_reason(mon, request);
         else if (mon)
-                alert_state_erase(mon->alert_state, record_key_for_request(request),
-                                  (uint32_t)(monitoring_now().wall_us / 1000000));
+                monitoring_erase_record(mon, record_key_for_request(request));
         if (mon)
                 file_saver_mark_dirty(mon->saver);
         snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",

@@ -26,7 +26,7 @@ static int set_attribute(void *user, const char *name, const char *text)
 {
         struct core *core = user;
         struct monitoring *mon = core->monitoring;
-        uint32_t wall = (uint32_t)(monitoring_now().wall_us / 1000000);
+        uint64_t key = alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name);
         char bytes[ALERT_STATE_VALUE_MAX];
 
         if (!mon)
@@ -36,12 +36,9 @@ static int set_attribute(void *user, const char *name, const char *text)
                 return -EMSGSIZE;
         int error = 0;
         if (text)
-                error = alert_state_put(mon->alert_state,
-                                        alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
-                                        ALERT_RECORD_AGENT_SHARED_DATA, bytes, (size_t)n + 1, wall);
+                error = monitoring_put_record(mon, key, ALERT_RECORD_AGENT_SHARED_DATA, bytes, (size_t)n + 1);
         else
-                alert_state_erase(mon->alert_state, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
-                                  wall);
+                monitoring_erase_record(mon, key);
         file_saver_mark_dirty(mon->saver);
         return error == -EALREADY ? 0 : error;
 }

@@ -65,8 +65,8 @@ static bool publish_check_result(struct monitoring *mon, uint64_t key, const str
         /* Do not replicate the message of a successful check. It contains a response time or another
          * measurement, which would soon be outdated. */
         text_copy(r.text, sizeof(r.text), up ? "" : text);
-        return alert_state_put(mon->alert_state, key, ALERT_RECORD_CHECK_RESULT, bytes,
-                               check_record_encode(&r, bytes), (uint32_t)(wall_us / 1000000)) == 0;
+        return monitoring_put_record(mon, key, ALERT_RECORD_CHECK_RESULT, bytes,
+                                     check_record_encode(&r, bytes)) == 0;
 }
 
 static bool contains_key(const uint64_t *keys, size_t count, uint64_t key)
@@ -81,7 +81,8 @@ void monitoring_publish_check_results(struct monitoring *mon)
 {
         const struct config *c = mon->core->config;
         const struct config_node *n = &c->node[mon->core->self];
-        uint64_t keys[CHECK_RESULT_RECORDS_MAX], from = 0;
+        uint64_t keys[CHECK_RESULT_RECORDS_MAX];
+        const struct alert_record *r;
         size_t count = 0;
 
         for (size_t i = 0; i <= c->group_count; i++) {
@@ -94,16 +95,10 @@ void monitoring_publish_check_results(struct monitoring *mon)
                                 keys[count++] = key;
                 }
         }
-        for (const struct alert_record *r;
-             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_CHECK_RESULT, from));) {
-                uint64_t key = r->key;
-                if (r->author == n->id && !contains_key(keys, count, key))
-                        alert_state_erase(mon->alert_state, key,
-                                          (uint32_t)(monitoring_now().wall_us / 1000000));
-                from = key + 1;
-                if (from == 0)
-                        break;
-        }
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_CHECK_RESULT};
+             (r = alert_state_next(&at));)
+                if (r->author == n->id && !contains_key(keys, count, r->key))
+                        monitoring_erase_record(mon, r->key);
 }
 
 /* Appends the result of one check on `node` to `report`. A group's check is omitted if it has no result on

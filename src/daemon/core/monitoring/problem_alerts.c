@@ -54,8 +54,7 @@ static int write_problem_record(struct monitoring *mon, struct problem p)
 
         if (error)
                 return error;
-        error = alert_state_put(mon->alert_state, problem_record_key(&p), ALERT_RECORD_PROBLEM, bytes, n,
-                                (uint32_t)(instant_wall_clock_us() / 1000000));
+        error = monitoring_put_record(mon, problem_record_key(&p), ALERT_RECORD_PROBLEM, bytes, n);
         free(bytes);
         return error;
 }
@@ -142,8 +141,7 @@ static void announce_problem_cleared(struct monitoring *mon, const struct proble
 {
         char place[PROBLEM_SUBJECT_SIZE], text[TITLE_SIZE];
 
-        alert_state_erase(mon->alert_state, problem_record_key(p),
-                          (uint32_t)(instant_wall_clock_us() / 1000000));
+        monitoring_erase_record(mon, problem_record_key(p));
         text_format(text, sizeof(text), "%s has cleared for %s", p->code, problem_format_subject(p, place));
         log_problem_event(mon, p, CODE_PROBLEM_CLEARED, text);
         core_raise_alert(mon->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
@@ -181,9 +179,8 @@ static void announce_cleared_problems(struct monitoring *mon, instant now, struc
         const struct alert_record *r;
         struct problem p;
 
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_PROBLEM, from));) {
-                from = r->key + 1;
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_PROBLEM};
+             (r = alert_state_next(&at));) {
                 if (!decode_problem_record(r, &p) || problem_may_still_exist(mon->core, &p, now))
                         continue;
                 const struct problem *before = problem_list_find(&mon->disappeared_problems, &p);

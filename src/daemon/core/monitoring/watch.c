@@ -257,9 +257,8 @@ static void monitoring_record_trap(struct monitoring *mon, const struct watch_ch
         history.wall_us = time.wall_us - span_between(result->trap_at, time.now).us;
         if (read_trap_record(mon, history.name, &known) && is_same_trap(&history, &known))
                 return;
-        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, history.name),
-                        ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&history, bytes),
-                        (uint32_t)(time.wall_us / 1000000));
+        monitoring_put_record(mon, alert_state_key(ALERT_RECORD_LAST_TRAP, history.name),
+                              ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&history, bytes));
         file_saver_mark_dirty(mon->saver);
 }
 
@@ -281,18 +280,15 @@ static void monitoring_restore_trap(struct monitoring *mon, const struct watch_c
 /* Erases the saved results of `trap` checks that are no longer configured from the replicated alert state. */
 static void monitoring_prune_traps(struct monitoring *mon)
 {
-        uint32_t wall = (uint32_t)(monitoring_now().wall_us / 1000000);
         const struct alert_record *r;
 
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
-                uint64_t key = r->key;
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_LAST_TRAP};
+             (r = alert_state_next(&at));) {
                 struct trap_record history;
 
                 if (trap_record_decode(r->bytes, r->size, &history) < 0 ||
                     !trap_record_check_is_configured(mon->core->config, history.name))
-                        alert_state_erase(mon->alert_state, key, wall);
-                from = key + 1;
+                        monitoring_erase_record(mon, r->key);
         }
 }
 

@@ -52,6 +52,10 @@ bool monitoring_is_synced_with_peers(const struct monitoring *mon, instant now);
 /* Starts a short timer after which any due notifications are sent. Call this when the state of a monitored
  * service or an alert suppression has changed. */
 void monitoring_schedule_notifications(struct monitoring *mon);
+/* These two functions call alert_state_put() and alert_state_erase() with the current time. */
+int monitoring_put_record(struct monitoring *mon, uint64_t key, enum alert_record_type type,
+                          const void *bytes, size_t n);
+void monitoring_erase_record(struct monitoring *mon, uint64_t key);
 /* Schedules a write of the replicated alert state to disk. This function and the next four are defined in
  * watch_state.c. */
 void monitoring_schedule_save(struct monitoring *mon);

@@ -17,7 +17,18 @@
 
 static uint32_t wall_clock_seconds(void)
 {
-        return (uint32_t)time(NULL);
+        return (uint32_t)(instant_wall_clock_us() / 1000000);
+}
+
+int monitoring_put_record(struct monitoring *mon, uint64_t key, enum alert_record_type type,
+                          const void *bytes, size_t n)
+{
+        return alert_state_put(mon->alert_state, key, type, bytes, n, wall_clock_seconds());
+}
+
+void monitoring_erase_record(struct monitoring *mon, uint64_t key)
+{
+        alert_state_erase(mon->alert_state, key, wall_clock_seconds());
 }
 
 static int find_service_by_key(const struct monitoring *mon, uint64_t key)
@@ -39,9 +50,8 @@ static void publish_service_state(struct monitoring *mon, size_t i)
         size_t n = watch_encode_target(mon->watches, i, bytes);
 
         if (n == 0)
-                alert_state_erase(mon->alert_state, mon->key[i], wall_clock_seconds());
-        else if (alert_state_put(mon->alert_state, mon->key[i], ALERT_RECORD_SERVICE_STATE, bytes, n,
-                                 wall_clock_seconds()) == -ENOSPC)
+                monitoring_erase_record(mon, mon->key[i]);
+        else if (monitoring_put_record(mon, mon->key[i], ALERT_RECORD_SERVICE_STATE, bytes, n) == -ENOSPC)
                 log_warning(
                         "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
 }
@@ -65,8 +75,8 @@ static void publish_watch_summary(struct monitoring *mon, int watch)
         writer_put_u16(&out, count[WATCH_TARGET_UP]);
         writer_put_u16(&out, count[WATCH_TARGET_DOWN]);
         writer_put_u16(&out, count[WATCH_TARGET_UNKNOWN]);
-        alert_state_put(mon->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
-                        ALERT_RECORD_WATCH_SUMMARY, bytes, (size_t)(out.at - bytes), wall_clock_seconds());
+        monitoring_put_record(mon, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
+                              ALERT_RECORD_WATCH_SUMMARY, bytes, (size_t)(out.at - bytes));
 }
 
 bool monitoring_get_watch_summary(const struct monitoring *mon, int watch, struct watch_summary *ret_summary)
@@ -121,9 +131,9 @@ int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppre
         int error = watches_add_suppression(mon->watches, mark);
 
         if (!error)
-                error = alert_state_put(mon->alert_state, suppression_key(mark->type, mark->about),
-                                        ALERT_RECORD_SUPPRESSION, bytes,
-                                        watch_encode_suppression(mark, &time, bytes), wall_clock_seconds());
+                error = monitoring_put_record(mon, suppression_key(mark->type, mark->about),
+                                              ALERT_RECORD_SUPPRESSION, bytes,
+                                              watch_encode_suppression(mark, &time, bytes));
         monitoring_schedule_save(mon);
         monitoring_schedule_notifications(mon);
         return error == -EALREADY ? 0 : error;
@@ -132,7 +142,7 @@ int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppre
 void monitoring_remove_suppression(struct monitoring *mon, enum watch_suppression_type kind,
                                    const char *about)
 {
-        alert_state_erase(mon->alert_state, suppression_key(kind, about), wall_clock_seconds());
+        monitoring_erase_record(mon, suppression_key(kind, about));
         watches_remove_suppression(mon->watches, kind, about);
         monitoring_schedule_save(mon);
         monitoring_schedule_notifications(mon);
@@ -242,12 +252,10 @@ void monitoring_load_alert_state(struct monitoring *mon, const char *path)
         else if (n < 0 && n != -ENOENT)
                 log_error("cannot read %s: %s", path, strerror((int)-n));
         free(bytes);
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_SERVICE_STATE, from));
-             from = r->key + 1)
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_SERVICE_STATE};
+             (r = alert_state_next(&at));)
                 apply_service_record(mon, r);
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_SUPPRESSION, from));
-             from = r->key + 1)
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_SUPPRESSION};
+             (r = alert_state_next(&at));)
                 apply_suppression_record(mon, r, ago);
 }

@@ -60,9 +60,8 @@ static void write_start_record(struct monitoring *mon, const struct start_record
         writer_put_u32(&out, record->epoch.term);
         writer_put_u32(&out, record->epoch.n);
         writer_put_u64(&out, (uint64_t)record->wall_us);
-        alert_state_put(mon->alert_state, start_record_key(record->group, record->node),
-                        ALERT_RECORD_GROUP_PLACEMENT, bytes, (size_t)(out.at - bytes),
-                        (uint32_t)(monitoring_now().wall_us / 1000000));
+        monitoring_put_record(mon, start_record_key(record->group, record->node),
+                              ALERT_RECORD_GROUP_PLACEMENT, bytes, (size_t)(out.at - bytes));
         file_saver_mark_dirty(mon->saver);
 }
 
@@ -133,13 +132,11 @@ static void prune_stale_records(struct monitoring *mon)
         const struct alert_record *r;
         struct start_record p;
 
-        for (uint64_t from = 0;
-             (r = alert_state_next_record(mon->alert_state, ALERT_RECORD_GROUP_PLACEMENT, from));) {
-                from = r->key + 1;
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_GROUP_PLACEMENT};
+             (r = alert_state_next(&at));) {
                 if (read_start_record(r, &p) &&
                     (config_find_group(config, p.group) < 0 || config_find_node(config, p.node) < 0))
-                        alert_state_erase(mon->alert_state, r->key,
-                                          (uint32_t)(monitoring_now().wall_us / 1000000));
+                        monitoring_erase_record(mon, r->key);
         }
 }
 
