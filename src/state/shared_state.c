@@ -104,7 +104,7 @@ static bool is_epoch_newer(struct epoch a, struct epoch b)
 
 /* The supervisor does not watch for lease expiry while this node holds no group or address. It must therefore
  * be woken when the node begins to hold one. */
-static void wake_supervisor(const struct shared_state *shared)
+void shared_state_wake_supervisor(const struct shared_state *shared)
 {
         if (shared->wake_fd != -1)
                 eventfd_write(shared->wake_fd, 1); /* This fails only if a wakeup is already pending. */
@@ -183,7 +183,7 @@ bool shared_group_mark_held(struct shared_state *shared, struct shared_group *g,
         g->epoch_n = epoch.n;
         if (!compare_and_swap_state(&g->state, state, SHARED_ENTRY_HELD))
                 return false;
-        wake_supervisor(shared);
+        shared_state_wake_supervisor(shared);
         return true;
 }
 
@@ -267,7 +267,7 @@ struct shared_address *shared_address_mark_held(struct shared_state *shared, con
                 if (!compare_and_swap_state(&a->state, SHARED_ENTRY_FREE, SHARED_ENTRY_HELD))
                         continue;
                 if (!watched)
-                        wake_supervisor(shared);
+                        shared_state_wake_supervisor(shared);
                 return a;
         }
         return NULL;

@@ -159,6 +159,8 @@ int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *re
  * content or a newer layout, or another negative errno. */
 int shared_state_map(int fd, struct shared_state **ret_ledger);
 void shared_state_unmap(struct shared_state *shared);
+/* Makes the supervisor examine the shared memory at once. */
+void shared_state_wake_supervisor(const struct shared_state *shared);
 
 /* Sets the time at which this node's cluster lease expires. Call this before marking a group or address as
  * held, because the supervisor immediately stops anything that is held under an expired lease. */

@@ -9,7 +9,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
@@ -64,7 +63,7 @@ void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_e
         /* The node was detached and had no lease, so the supervisor may be about to disarm the lease timer.
          * Wake the supervisor, so that it sees the new lease. */
         if (was_detached)
-                eventfd_write(in->shared->wake_fd, 1);
+                shared_state_wake_supervisor(in->shared);
         if (in->lease_fd != -1)
                 supervisor_set_timerfd(in->lease_fd, instant_add(lease_end, FORCED_RELEASE_DELAY));
 }

@@ -241,7 +241,7 @@ static void arm_deadline_timer(struct core *core)
         shared_state_set_next_wakeup(core->inherited.shared, due);
         core_status_file_keepalive(core, due);
         uv_update_time(core->loop);
-        uv_timer_start(&core->timer, on_timer, (uint64_t)(ms > 0 ? ms : 0), 0);
+        uv_timer_start(&core->timer, on_timer, (uint64_t)ms, 0);
 }
 
 static void enqueue_event(struct core *core, const struct cluster_event *event)

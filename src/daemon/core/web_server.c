@@ -3,6 +3,7 @@
 #include "daemon/core/core.h"
 
 #include "base/child/supervised.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/problem/types.h"
@@ -216,10 +217,8 @@ static bool has_current_settings(const struct core *core, struct web_process *w)
                 return true;
         w->config = core->config;
         build_arguments(core, &words);
-        char *text = join_arguments(&words);
-        bool same = strcmp(text, w->arguments) == 0;
-        free(text);
-        return same;
+        auto_free char *text = join_arguments(&words);
+        return strcmp(text, w->arguments) == 0;
 }
 
 static struct web_process *web_new(uv_loop_t *loop)

@@ -4,6 +4,7 @@
 #include "daemon/core/config/arbiter_change.h"
 
 #include "base/child/child.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -129,21 +130,19 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, port, &address);
-        int one = 1, fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        int one = 1;
+        auto_close int fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return errno;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-        int error = vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
-                                    bind(fd, (struct sockaddr *)&address, size) == -1 ||
-                                    listen(fd, ADMIN_CONNECTIONS_MAX) == -1
-                            ? errno
-                            : -uv_poll_init(admin.core->loop, &l->poll, fd);
-        if (error) {
-                close(fd);
+        if (vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
+            bind(fd, (struct sockaddr *)&address, size) == -1 || listen(fd, ADMIN_CONNECTIONS_MAX) == -1)
+                return errno;
+        int error = -uv_poll_init(admin.core->loop, &l->poll, fd);
+        if (error)
                 return error;
-        }
-        l->fd = fd;
+        l->fd = take_fd(&fd);
         l->open = true;
         l->poll.data = l;
         return 0;

@@ -80,11 +80,9 @@ static void on_confirm_timeout(uv_timer_t *timer)
 
 static void set_confirm_deadline(struct core *core, instant at)
 {
-        instant now = instant_now();
-
         core->confirm_deadline = at;
         uv_timer_start(&core->confirm_timer, on_confirm_timeout,
-                       instant_reached(now, at) ? 0 : (uint64_t)span_to_ms(span_between(now, at)), 0);
+                       (uint64_t)span_to_ms(span_between(instant_now(), at)), 0);
 }
 
 void core_confirm_prepare_rollback(struct core *core, struct config *old, span confirm)

@@ -1,6 +1,7 @@
 /* Reloads the configuration of haven-core. The new configuration is read in a worker thread (loader.h),
  * compared with the current one and checked against the running cluster. Only then does it replace the
  * current configuration. */
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/system/memory_file.h"
 #include "config/node_overrides.h"
@@ -27,8 +28,7 @@
 
 struct reload_report {
         FILE *to;
-        char **text; /* what has been written to `to`, after fflush() */
-        int errors;
+        char **text;  /* what has been written to `to`, after fflush() */
         bool dry_run; /* only test whether the reload would succeed */
 };
 
@@ -138,10 +138,7 @@ bool core_locks_allow_reload(const struct core *core, const struct config *fresh
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        struct reload_report *r = user;
-
-        config_print_error(r->to, file, line, text);
-        r->errors++;
+        config_print_error(user, file, line, text);
 }
 
 static bool new_config_keeps_running_groups(struct core *core, const struct config *fresh, FILE *to)
@@ -195,11 +192,9 @@ static bool has_mirror_directories(const struct core *core, const struct loaded_
 
 static bool new_config_keeps_database_names(const struct core *core, const struct config *fresh, FILE *to)
 {
-        char *names = core_list_database_names(core);
-        bool keeps = core_validate_database_names(names, fresh, to);
+        auto_free char *names = core_list_database_names(core);
 
-        free(names);
-        return keeps;
+        return core_validate_database_names(names, fresh, to);
 }
 
 static bool are_resource_changes_allowed(const struct core *core, const struct config *fresh, FILE *to)
@@ -592,7 +587,7 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
                                              struct reload_report *r)
 {
         config_apply_interface_names(fresh->config, core->options.node);
-        if (!config_can_reload(core->config, fresh->config, on_config_error, r) ||
+        if (!config_can_reload(core->config, fresh->config, on_config_error, r->to) ||
             !new_config_keeps_running_groups(core, fresh->config, r->to) ||
             !has_mirror_directories(core, fresh, r->to) ||
             !core_arbiter_allows_reload(core, fresh->config, r->dry_run, r->to) ||
@@ -646,22 +641,13 @@ static void truncate_response(char *text)
         snprintf(end + 1, suffix_size, "and %zu more lines\n", more);
 }
 
-static void log_reload_result(int error, char *text)
-{
-        for (char *line; (line = strsep(&text, "\n"));) {
-                if (error)
-                        log_error("reload: %s", line);
-                else
-                        log_info("reload: %s", line);
-        }
-}
-
 static void finish_request(struct reload_request *request, int error, char *text)
 {
         if (request->reply)
                 api_reply_send(request->reply, error, text);
         else
-                log_reload_result(error, text);
+                for (char *line; (line = strsep(&text, "\n"));)
+                        log_line(error ? LOG_LEVEL_ERROR : LOG_LEVEL_INFO, "reload: %s", line);
         free(request);
 }
 

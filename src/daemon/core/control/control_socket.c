@@ -95,9 +95,9 @@ static void format_user_name(const struct core *core, uid_t uid, char *name, siz
 }
 
 /* Records a command and its user in the event log. Called before the command is carried out. */
-static void core_access_log_command(struct core *core, const struct request *r,
-                                    const struct peer_credentials *by)
+static void on_command_received(void *user, const struct request *r, const struct peer_credentials *by)
 {
+        struct core *core = user;
         char what[REQUEST_TEXT_SIZE], name[32], login[32], text[REQUEST_TEXT_SIZE + 80];
         bool behind = by->login != (uid_t)-1 && by->login != by->uid;
 
@@ -124,11 +124,6 @@ static enum api_access get_control_rights(void *user, const struct peer_credenti
         const struct core *core = user;
 
         return core->config->operator_count == 0 ? API_ACCESS_FULL : core_access_get_rights(user, who);
-}
-
-static void on_command_received(void *user, const struct request *r, const struct peer_credentials *by)
-{
-        core_access_log_command(user, r, by);
 }
 
 static void on_command_refused(void *user, const struct request *r, const char *why)

@@ -169,14 +169,12 @@ static struct local_lock *init_lock_entry(struct lock_server *l, const struct cl
 
         if (!lock)
                 lock = core_locks_find_held(l, 0);
-        if (lock)
-                *lock = (struct local_lock){.id = a->lock,
-                                            .epoch = a->epoch,
-                                            .acquired_at = instant_now(),
-                                            .deadline = INSTANT_NEVER};
-        if (lock)
-                text_copy(lock->name, sizeof(lock->name),
-                          cluster_get_shared_state(l->core->cluster)->ownership[a->group].lock);
+        if (!lock)
+                abort(); /* Cannot happen, because `l->held` has room for every possible lock. */
+        *lock = (struct local_lock){
+                .id = a->lock, .epoch = a->epoch, .acquired_at = instant_now(), .deadline = INSTANT_NEVER};
+        text_copy(lock->name, sizeof(lock->name),
+                  cluster_get_shared_state(l->core->cluster)->ownership[a->group].lock);
         return lock;
 }
 
@@ -186,8 +184,6 @@ static void grant_lock(struct lock_server *l, const struct cluster_action *a)
         struct shared_group *g = get_lock_shared_memory_entry(l, a->lock);
         struct local_lock *lock = init_lock_entry(l, a);
 
-        if (!lock)
-                abort(); /* Cannot happen, because `l->held` has room for every possible lock. */
         for (lock->client = l->first; lock->client && strcmp(lock->client->name, lock->name) != 0;)
                 lock->client = lock->client->next;
         shared->exclusive_data[g - shared->group] = 0;
@@ -205,8 +201,6 @@ static void adopt_lock(struct lock_server *l, const struct cluster_action *a)
 {
         struct local_lock *lock = init_lock_entry(l, a);
 
-        if (!lock)
-                abort();
         lock->awaiting_reconnect = true;
         lock->deadline = instant_add(instant_now(), HOLDER_RECONNECT_TIMEOUT);
         core_locks_post_event(l, lock, CLUSTER_EV_STARTED);
@@ -221,8 +215,6 @@ static void begin_lock_release(struct lock_server *l, const struct cluster_actio
          * running. */
         if (!lock) {
                 lock = init_lock_entry(l, a);
-                if (!lock)
-                        abort();
                 lock->awaiting_reconnect = true;
         }
         if (lock->stopping)

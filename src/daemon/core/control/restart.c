@@ -6,6 +6,8 @@
  * start, while the running processes continue to serve. This file contains both sides: the running haven-core
  * starts the trial, and the new haven-core performs it in core_restart_dry_run(). */
 #include "base/child/child.h"
+#include "base/cleanup.h"
+#include "base/handle.h"
 #include "base/text.h"
 #include "daemon/core/core.h"
 #include "daemon/core/quorum/quorum.h"
@@ -25,21 +27,12 @@ struct restart_dry_run {
         struct api_reply *reply;
         struct child *child;   /* valid until `ended` is set */
         uv_pipe_t stderr_pipe; /* standard error of the new havend's trial run */
-        uv_timer_t timeout;
-        int open_handles; /* number of libuv handles that are not closed yet */
+        struct loop_timer *timeout;
         bool ended, timed_out;
         int status;
         char text[1024];
         size_t n;
 };
-
-static void on_closed(uv_handle_t *handle)
-{
-        struct restart_dry_run *r = handle->data;
-
-        if (--r->open_handles == 0)
-                free(r);
-}
 
 /* Completes the trial run of the installed havend for `haven restart`. Answers the client and, if the trial
  * succeeded, asks the supervisor to restart. Does nothing until the trial process has exited and all its
@@ -68,8 +61,8 @@ static void finish_dry_run(struct restart_dry_run *r)
         }
         if (r->status == 0)
                 supervisor_ipc_send(&r->core->inherited, CORE_MSG_RESTART);
-        uv_close((uv_handle_t *)&r->timeout, on_closed);
-        uv_close((uv_handle_t *)&r->stderr_pipe, on_closed);
+        loop_timer_free(r->timeout);
+        uv_close((uv_handle_t *)&r->stderr_pipe, loop_free_handle_data);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
@@ -110,13 +103,13 @@ static void on_process_exit(void *user, int status)
         r->status = status;
         if (child_status_exec_errno(status))
                 record_dry_run_spawn_error(r, child_status_exec_errno(status));
-        uv_timer_stop(&r->timeout);
+        loop_timer_cancel(r->timeout);
         finish_dry_run(r);
 }
 
-static void on_timeout(uv_timer_t *timer)
+static void on_timeout(void *user)
 {
-        struct restart_dry_run *r = timer->data;
+        struct restart_dry_run *r = user;
 
         r->timed_out = true;
         child_signal(r->child, SIGKILL);
@@ -140,14 +133,6 @@ static void export_running_groups(const struct core *core)
         setenv(ENV_RUNNING_GROUPS, held, 1);
 }
 
-static void export_database_names(const struct core *core)
-{
-        char *names = core_list_database_names(core);
-
-        setenv(ENV_DATABASE_NAMES, names, 1);
-        free(names);
-}
-
 /* Sets an environment variable for the trial run of the new havend if this node needs the arbiter's vote for
  * a quorum. The trial then tests whether the arbiter can vote. The current lease does not prove that: an
  * arbiter may be able to renew a lease, and yet be unable to vote in the election that follows the
@@ -167,11 +152,12 @@ static int spawn_dry_run_process(struct restart_dry_run *r, int error_fd)
         struct core *core = r->core;
         char *argv[OPTIONS_ARGV_SIZE];
         struct daemon_options options = core->options;
+        auto_free char *names = core_list_database_names(core);
 
         options.shared_state_version = core->inherited.shared->version;
         options_to_argv(&options, core->inherited.program, argv);
         export_running_groups(core);
-        export_database_names(core);
+        setenv(ENV_DATABASE_NAMES, names, 1);
         setenv_if_arbiter_vote_needed(core);
         const struct child_setup setup = {.loop = core->loop,
                                           .argv = argv,
@@ -217,17 +203,17 @@ void core_restart_daemon(struct core *core, struct api_reply *reply)
                         "havend cannot find its own executable to restart itself; stop havend and start it again");
                 return;
         }
-        *r = (struct restart_dry_run){.core = core, .reply = reply, .open_handles = 2};
+        *r = (struct restart_dry_run){
+                .core = core, .reply = reply, .timeout = loop_timer_new(core->loop, on_timeout, r)};
         uv_pipe_init(core->loop, &r->stderr_pipe, 0);
-        uv_timer_init(core->loop, &r->timeout);
-        r->stderr_pipe.data = r->timeout.data = r;
-        int error = start_dry_run(r);
+        r->stderr_pipe.data = r;
+        int error = r->timeout ? start_dry_run(r) : -ENOMEM;
         if (error) {
                 record_dry_run_spawn_error(r, -error);
                 finish_dry_run(r);
                 return;
         }
-        uv_timer_start(&r->timeout, on_timeout, DRY_RUN_TIMEOUT_MS, 0);
+        loop_timer_start(r->timeout, span_ms(DRY_RUN_TIMEOUT_MS), SPAN_ZERO);
         uv_read_start((uv_stream_t *)&r->stderr_pipe, on_alloc, on_stderr_read);
 }
 
@@ -314,13 +300,9 @@ static bool can_write_state(const char *directory)
         int error = is_writable ? path_join(directory, PATH_EVENTS, path) : -errno;
         const char *failed = error ? directory : path;
 
-        if (!error) {
-                int fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC);
-                if (fd != -1)
-                        close(fd);
-                else if (errno != ENOENT)
-                        error = -errno;
-        }
+        auto_close int fd = error ? -1 : open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC);
+        if (!error && fd == -1 && errno != ENOENT)
+                error = -errno;
         if (error)
                 fprintf(stderr,
                         "cannot write to %s: %s; a restarted havend could not run, so make the state directory writable first\n",

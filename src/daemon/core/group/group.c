@@ -428,17 +428,12 @@ static void start_group_checks(struct core *core, int group)
         char text[REASON_TEXT_SIZE];
 
         core->started[group].passed_checks = 0;
-        for (size_t i = 0; core->checker && i < g->check_count; i++) {
-                int error = checker_start_check(core->checker, g->check[i].id, &g->check[i]);
-                if (error)
-                        log_error(
-                                "group %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
-                                g->name, g->check[i].name, strerror(-error));
-                else if (checker_get_result(core->checker, g->check[i].id, &result, text) &&
-                         /* The check has already passed, and kept running through a reload. */
-                         result.state == CHECK_STATE_UP)
+        for (size_t i = 0; core->checker && i < g->check_count; i++)
+                if (core_start_check(core, "group", g->name, &g->check[i]) &&
+                    checker_get_result(core->checker, g->check[i].id, &result, text) &&
+                    /* The check has already passed, and kept running through a reload. */
+                    result.state == CHECK_STATE_UP)
                         core->started[group].passed_checks |= (uint8_t)(1U << i);
-        }
         core->started[group].passed_on_node |= core->started[group].passed_checks;
 }
 

@@ -118,6 +118,18 @@ void core_report_eligibility(struct core *core, int group, const char *text)
                                               .text = text});
 }
 
+/* Reports the group's eligibility if the condition has changed. */
+static void set_condition(struct core *core, int group, struct group_id_set *condition, bool applies,
+                          const char *text)
+{
+        uint32_t id = core->config->group[group].id;
+
+        if (group_set_contains(condition, id) == applies)
+                return;
+        group_set_update(condition, id, applies);
+        core_report_eligibility(core, group, text);
+}
+
 void core_health_set_runnable(struct core *core, int group, bool fit, const char *text)
 {
         group_set_update(&core->unable, core->config->group[group].id, !fit);
@@ -132,25 +144,15 @@ void core_health_set_data_outdated(struct core *core, int group, bool lesser, co
 
 void core_health_set_disk_full(struct core *core, int group, bool full)
 {
-        uint32_t id = core->config->group[group].id;
-
-        if (group_set_contains(&core->disk_full, id) == full)
-                return;
-        group_set_update(&core->disk_full, id, full);
-        core_report_eligibility(
-                core, group, full ? "the database disk is full" : "the database disk has free space again");
+        set_condition(core, group, &core->disk_full, full,
+                      full ? "the database disk is full" : "the database disk has free space again");
 }
 
 void core_health_set_upgraded(struct core *core, int group, bool upgraded)
 {
-        uint32_t id = core->config->group[group].id;
-
-        if (group_set_contains(&core->upgraded, id) == upgraded)
-                return;
-        group_set_update(&core->upgraded, id, upgraded);
-        core_report_eligibility(core, group,
-                                upgraded ? "the database server needs a restart after a package upgrade"
-                                         : "no automatic restart of the database server is pending");
+        set_condition(core, group, &core->upgraded, upgraded,
+                      upgraded ? "the database server needs a restart after a package upgrade"
+                               : "no automatic restart of the database server is pending");
 }
 
 enum read_source core_health_get_read_source(const struct core *core, int group)
@@ -291,12 +293,10 @@ void core_health_update_local_services(struct core *core)
         char text[CLUSTER_TEXT_SIZE];
 
         for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
-                uint32_t id = core->config->group[g].id;
                 bool lacks = is_local_service_lacking(core, g, text);
-                if (lacks == group_set_contains(&core->unserved, id))
-                        continue;
-                group_set_update(&core->unserved, id, lacks);
-                core_report_eligibility(core, g, lacks ? text : "the group's service works on this node");
+
+                set_condition(core, g, &core->unserved, lacks,
+                              lacks ? text : "the group's service works on this node");
         }
 }
 
@@ -315,8 +315,8 @@ void core_health_on_everywhere_check(struct core *core, int group, enum check_st
         core_health_update_local_services(core);
 }
 
-static void start_check(struct core *core, const char *section, const char *name,
-                        const struct config_check *check)
+bool core_start_check(struct core *core, const char *section, const char *name,
+                      const struct config_check *check)
 {
         int error = core->checker ? checker_start_check(core->checker, check->id, check) : 0;
 
@@ -324,6 +324,7 @@ static void start_check(struct core *core, const char *section, const char *name
                 log_error(
                         "%s %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                         section, name, check->name, strerror(-error));
+        return !error;
 }
 
 /* --- The periodic update, and the checks of the node --- */
@@ -469,13 +470,13 @@ void core_health_open(struct core *core, const struct config *old)
                         checker_stop_check(core->checker, id);
         }
         for (size_t i = 0; i < n->check_count; i++)
-                start_check(core, "node", n->name, &n->check[i]);
+                core_start_check(core, "node", n->name, &n->check[i]);
         for (const struct config_group *g = core->config->group;
              g < core->config->group + core->config->group_count; g++)
                 for (size_t i = 0; i < g->check_count; i++)
                         if (core_health_runs_check_everywhere(core, (int)(g - core->config->group),
                                                               &g->check[i]))
-                                start_check(core, "group", g->name, &g->check[i]);
+                                core_start_check(core, "group", g->name, &g->check[i]);
         core_update_read_sources(core);
         evaluate_node_checks(core, "the configuration of this node's health checks was reloaded");
         /* The cluster state machine assumes that this node is eligible for any group that a reload has added.

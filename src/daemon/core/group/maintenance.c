@@ -286,19 +286,17 @@ static void raise_group_maintenance_warning(const struct core *core, int group, 
         about.group = g->name;
         about.object = object;
         text_format(object, sizeof(object), "group %s", g->name);
+        struct problem *p;
         if (own.resource)
-                set_maintenance_off_remedy(
-                        problem_raise(&about, &problem_maintenance,
-                                      "resource %s of group %s is in maintenance: haven does not recover it",
-                                      resource_name(g, own.resource), g->name),
-                        "group", g->name);
+                p = problem_raise(&about, &problem_maintenance,
+                                  "resource %s of group %s is in maintenance: haven does not recover it",
+                                  resource_name(g, own.resource), g->name);
         else
-                set_maintenance_off_remedy(
-                        problem_raise(&about, &problem_maintenance,
-                                      "group %s is in maintenance: haven does not start, stop, move or "
-                                      "recover it",
-                                      g->name),
-                        "group", g->name);
+                p = problem_raise(&about, &problem_maintenance,
+                                  "group %s is in maintenance: haven does not start, stop, move or "
+                                  "recover it",
+                                  g->name);
+        set_maintenance_off_remedy(p, "group", g->name);
 }
 
 static void raise_node_maintenance_warning(const struct core *core, int node, const struct problem_sink *to)

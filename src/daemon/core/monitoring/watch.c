@@ -4,6 +4,7 @@
 #include "daemon/core/monitoring/watch.h"
 
 #include "base/duration.h"
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "monitor/watch/trap_record.h"
@@ -106,18 +107,16 @@ static int build_check_ids(struct monitoring *mon)
         return 0;
 }
 
+static int compare_with_id(const void *key, const void *entry)
+{
+        uint32_t a = *(const uint32_t *)key, b = ((const struct watch_check_id *)entry)->id;
+
+        return a < b ? -1 : a > b;
+}
+
 static const struct watch_check_id *find_check_id(const struct monitoring *mon, uint32_t id)
 {
-        size_t low = 0, high = mon->id_count;
-
-        while (low < high) {
-                size_t middle = low + (high - low) / 2;
-                if (mon->id[middle].id < id)
-                        low = middle + 1;
-                else
-                        high = middle;
-        }
-        return low < mon->id_count && mon->id[low].id == id ? &mon->id[low] : NULL;
+        return mon->id ? bsearch(&id, mon->id, mon->id_count, sizeof(*mon->id), compare_with_id) : NULL;
 }
 
 /* --- Deciding on notifications --- */
@@ -419,9 +418,9 @@ void core_watch_update(struct core *core)
         alert_queue_set_role(mon->alert_queue, get_alert_delivery_role(mon, now));
 }
 
-static void on_tick(uv_timer_t *timer)
+static void on_tick(void *user)
 {
-        struct monitoring *mon = timer->data;
+        struct monitoring *mon = user;
 
         core_watch_update(mon->core);
         monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
@@ -465,11 +464,11 @@ int core_watch_open(struct core *core)
         mon->leader_seen = instant_now();
         randombytes_buf(&instance, sizeof(instance));
         uv_timer_init(core->loop, &mon->evaluation_timer);
-        uv_timer_init(core->loop, &mon->tick);
-        mon->evaluation_timer.data = mon->tick.data = mon;
+        mon->evaluation_timer.data = mon;
+        mon->tick = loop_timer_new(core->loop, on_tick, mon);
         mon->alert_state = alert_state_new(core->config->node[core->self].id, instance);
         mon->watches = watches_new(core->config);
-        int error = mon->alert_state && mon->watches ? build_check_ids(mon) : -ENOMEM;
+        int error = mon->tick && mon->alert_state && mon->watches ? build_check_ids(mon) : -ENOMEM;
         if (!error)
                 error = path_join(core->options.state_dir, ALERT_STATE_FILE_NAME, path);
         if (!error)
@@ -482,7 +481,7 @@ int core_watch_open(struct core *core)
         if (error)
                 return error;
         monitoring_load_alert_state(mon, path);
-        uv_timer_start(&mon->tick, on_tick, TICK_MS, TICK_MS);
+        loop_timer_start(mon->tick, span_ms(TICK_MS), span_ms(TICK_MS));
         return 0;
 }
 
@@ -545,14 +544,6 @@ void core_raise_alert(struct core *core, unsigned on, const char *kind, const ch
                 alert_queue_notify_subscribers(core->monitoring->alert_queue, on, kind, subject, text, NULL);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        struct monitoring *mon = handle->data;
-
-        if (--mon->handles == 0)
-                free(mon);
-}
-
 void core_watch_close(struct core *core)
 {
         struct monitoring *mon = core->monitoring;
@@ -568,7 +559,6 @@ void core_watch_close(struct core *core)
         problem_list_free(&mon->disappeared_problems);
         free(mon->id);
         free(mon->key);
-        mon->handles = 2;
-        uv_close((uv_handle_t *)&mon->evaluation_timer, on_closed);
-        uv_close((uv_handle_t *)&mon->tick, on_closed);
+        loop_timer_free(mon->tick);
+        uv_close((uv_handle_t *)&mon->evaluation_timer, loop_free_handle_data);
 }

@@ -29,8 +29,7 @@ struct monitoring {
         struct file_saver *saver;
         uv_timer_t evaluation_timer; /* next evaluation of which notifications are due */
         /* fires every second, to update whether this node delivers the alerts and to announce problems */
-        uv_timer_t tick;
-        int handles; /* timers that libuv has not closed yet, during shutdown */
+        struct loop_timer *tick;
         size_t id_count;
         struct watch_check_id *id; /* sorted by ID */
         uint64_t *key;             /* for each watched service, the key of its record in `alert_state` */

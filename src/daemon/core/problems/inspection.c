@@ -6,11 +6,11 @@
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/cleanup.h"
-#include "base/io.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
 #include "base/redact.h"
 #include "base/system/libsystemd.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
@@ -39,7 +39,7 @@ struct inspector {
         json_t *reply;     /* of the last run; each finding has the additional member "repeated" */
         struct readiness_check readiness;
         struct child *child;
-        int request_fd, reply_fd;
+        int reply_fd;
         uint32_t situation; /* digest of the groups' owners and the online nodes; a change causes a run */
         instant repeat_at;
         span clock_offset[NODES_MAX];
@@ -189,8 +189,7 @@ static json_t *node_address_to_json(const struct config *c, int node)
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
                         for (size_t i = 0; r->kind == RESOURCE_ADDRESS && i < n->address_count; i++)
-                                if (n->address[i].family == r->address.ip.family &&
-                                    ip_same_network(&n->address[i], &r->address.ip, r->address.prefix))
+                                if (ip_same_network(&n->address[i], &r->address.ip, r->address.prefix))
                                         found = &n->address[i];
         return found && !ip_is_link_local(found) ? json_string(ip_format(found, text)) : NULL;
 }
@@ -310,12 +309,6 @@ int core_inspection_open(struct core *core)
         return in->descriptions ? 0 : -ENOMEM;
 }
 
-static void close_files(struct inspector *in)
-{
-        cleanup_close(&in->request_fd);
-        cleanup_close(&in->reply_fd);
-}
-
 void core_inspection_close(struct core *core)
 {
         struct inspector *in = core->inspector;
@@ -325,7 +318,7 @@ void core_inspection_close(struct core *core)
         core->inspector = NULL;
         if (in->child) {
                 child_abandon_and_kill(in->child, 0);
-                close_files(in);
+                cleanup_close(&in->reply_fd);
         }
         transfer_free(in->descriptions);
         json_decref(in->reply);
@@ -342,10 +335,7 @@ struct standby_checks *core_standby_checks(const struct core *core)
 
 static void repeat_soon(struct inspector *in, span delay)
 {
-        instant at = instant_add(instant_now(), delay);
-
-        if (instant_before(at, in->repeat_at))
-                in->repeat_at = at;
+        in->repeat_at = instant_min(in->repeat_at, instant_add(instant_now(), delay));
 }
 
 void core_inspection_reset_peer(struct core *core, int node)
@@ -434,7 +424,7 @@ static void on_inspection_exit(void *user, int status)
                 fclose(from);
                 in->reply_fd = -1;
         }
-        close_files(in);
+        cleanup_close(&in->reply_fd);
         in->child = NULL;
         if (reply) {
                 accept_reply(in, reply);
@@ -449,8 +439,9 @@ static void on_inspection_exit(void *user, int status)
 static int start_inspection(struct core *core, instant now)
 {
         struct inspector *in = core->inspector;
-        json_t *request = core_build_inspection_request(core, in->descriptions, now);
-        char *text = json_dumps(request, JSON_COMPACT), program[PATH_SIZE];
+        json_auto_t *request = core_build_inspection_request(core, in->descriptions, now);
+        auto_free char *text = json_dumps(request, JSON_COMPACT);
+        char program[PATH_SIZE];
         const char *bus = secure_getenv(SYSTEMD_BUS_VARIABLE);
         char variable[PATH_SIZE],
                 *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", bus ? variable : NULL, NULL};
@@ -458,25 +449,22 @@ static int start_inspection(struct core *core, instant now)
 
         if (bus)
                 text_format(variable, sizeof(variable), "%s=%s", SYSTEMD_BUS_VARIABLE, bus);
-        in->request_fd = memfd_create("request", MFD_CLOEXEC);
+        auto_close int input = error ? error : memory_file_create("request", text, strlen(text));
+        if (input < 0)
+                return input;
         in->reply_fd = memfd_create("reply", MFD_CLOEXEC);
-        if (!error)
-                error = in->request_fd == -1 || in->reply_fd == -1
-                                ? -errno
-                                : io_pwrite_all(in->request_fd, text, strlen(text), 0);
-        if (!error)
-                error = child_start(&(struct child_setup){.loop = core->loop,
-                                                          .argv = (char *[]){program, NULL},
-                                                          .environment = environment,
-                                                          .stdin_fd = in->request_fd,
-                                                          .extra_fd = in->reply_fd,
-                                                          .on_exit = on_inspection_exit,
-                                                          .user = in},
-                                    &in->child);
+        if (in->reply_fd == -1)
+                return -errno;
+        error = child_start(&(struct child_setup){.loop = core->loop,
+                                                  .argv = (char *[]){program, NULL},
+                                                  .environment = environment,
+                                                  .stdin_fd = input,
+                                                  .extra_fd = in->reply_fd,
+                                                  .on_exit = on_inspection_exit,
+                                                  .user = in},
+                            &in->child);
         if (error)
-                close_files(in);
-        json_decref(request);
-        free(text);
+                cleanup_close(&in->reply_fd);
         return error;
 }
 

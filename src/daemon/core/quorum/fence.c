@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 
 /* --- Fencing other nodes --- */
 
@@ -67,12 +66,6 @@ void core_fence_node(struct core *core, int node)
 
 /* --- Resetting this node --- */
 
-static void wake_supervisor(struct core *core)
-{
-        if (core->inherited.shared->wake_fd != -1)
-                eventfd_write(core->inherited.shared->wake_fd, 1);
-}
-
 /* Returns true if no group on this node is still stopping or has failed to stop. The watchdog must not be
  * armed before that, because opening its device sends a keepalive. If an earlier havend left groups running,
  * the keepalive would postpone the reset on which other nodes rely to end those groups. */
@@ -95,7 +88,7 @@ static void request_watchdog_arming(struct core *core)
         text_copy(shared->watchdog_device, sizeof(shared->watchdog_device), w->device);
         shared->watchdog_timeout_s = (uint32_t)((w->timeout.us + 999999) / 1000000);
         atomic_store(&shared->watchdog_wanted, 1);
-        wake_supervisor(core);
+        shared_state_wake_supervisor(core->inherited.shared);
 }
 
 void core_watchdog_update(struct core *core)
@@ -161,5 +154,5 @@ void core_handle_stop_failure(struct core *core, int group)
                        "resetting this node: a group could not be stopped, and its configuration "
                        "requests a reset");
         atomic_store(&core->inherited.shared->reset_wanted, RESET_REASON_STOP_FAILED);
-        wake_supervisor(core);
+        shared_state_wake_supervisor(core->inherited.shared);
 }

@@ -13,7 +13,6 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 /* File in the run directory that records the receipt of a poison pill (a fencing request). It contains the
@@ -118,8 +117,7 @@ static void receive_pill_report(struct core *core)
         core_log_event(
                 core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
                 "resetting this node: another node has written a poison pill for this node to the shared disk");
-        if (core->inherited.shared->wake_fd != -1)
-                eventfd_write(core->inherited.shared->wake_fd, 1);
+        shared_state_wake_supervisor(core->inherited.shared);
 }
 
 void core_pill_update(struct core *core)

@@ -25,9 +25,8 @@ struct failover_forecast {
         const char *remedy;
 };
 
-static void set_forecast(struct failover_forecast *f, int answer, bool has_problem, const char *format, ...)
-        __attribute__((format(printf, 4, 5)));
-static void set_forecast(struct failover_forecast *f, int answer, bool has_problem, const char *format, ...)
+__attribute__((format(printf, 4, 5))) static void set_forecast(struct failover_forecast *f, int answer,
+                                                               bool has_problem, const char *format, ...)
 {
         va_list args;
 
@@ -320,7 +319,7 @@ static void add_unverified_condition(struct view_failover_forecast *forecast, co
         char item[VIEW_UNVERIFIED_TEXT_SIZE];
         size_t n = strlen(forecast->unverified);
 
-        if (n >= strlen(more) && strcmp(forecast->unverified + n - strlen(more), more) == 0)
+        if (text_ends_with(forecast->unverified, more))
                 return;
         size_t length = text_format(item, sizeof(item), "%s%s of %s %s", n ? "; " : "", what, type, name);
         text_copy(forecast->unverified + n, sizeof(forecast->unverified) - n,

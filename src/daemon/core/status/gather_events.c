@@ -22,6 +22,7 @@
 #include "api/view_json.h"
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
 #include "daemon/core/control/database.h"
@@ -110,17 +111,15 @@ struct line_buffer {
 static void append_event_line(void *user, const struct view_event *e)
 {
         struct line_buffer *l = user;
-        json_t *json = view_event_to_json(e);
-        char *line = json_dumps(json, JSON_COMPACT);
+        json_auto_t *json = view_event_to_json(e);
+        auto_free char *line = json_dumps(json, JSON_COMPACT);
         size_t n = line ? strlen(line) : 0;
 
-        json_decref(json);
         if (n > 0 && ARRAY_RESERVE(l->text, l->capacity, l->n + n + 1)) {
                 memcpy(l->text + l->n, line, n);
                 l->text[l->n + n] = '\n';
                 l->n += n + 1;
         }
-        free(line);
 }
 
 /* Prepares the reply to another node's request for this node's last `count` events. If the events do not fit
@@ -159,11 +158,12 @@ static void handle_events_request(struct core *core, int node, struct reader *r)
                 reply->next = reply->first_missing;
 }
 
-static void encode_reply_chunk(struct outgoing_events_reply *reply, struct writer *w)
+static bool write_next_events_chunk(struct outgoing_events_reply *reply, struct writer *w)
 {
         size_t at = (size_t)reply->next * EVENT_CHUNK_SIZE_MAX;
 
-        writer_put_u8(w, PIGGYBACK_EVENTS_REPLY);
+        if (!reply->due)
+                return false;
         writer_put_u32(w, reply->number);
         writer_put_u16(w, reply->next);
         writer_put_u16(w, reply->chunks);
@@ -174,18 +174,10 @@ static void encode_reply_chunk(struct outgoing_events_reply *reply, struct write
                 /* All chunks have been sent once. Wait until the requester reports which ones are missing. */
                 reply->due = false;
         }
+        return true;
 }
 
 /* --- Requesting events --- */
-
-static void encode_events_request(const struct events_request *request, int node, struct writer *w)
-{
-        writer_put_u8(w, PIGGYBACK_EVENTS_REQUEST);
-        writer_put_u32(w, request->number);
-        writer_put_u16(w, request->count);
-        writer_put_u16(w, request->answer[node].first_missing);
-        writer_put_u16(w, request->answer[node].chunks);
-}
 
 static void add_timeline_entry(void *user, const struct view_event *e)
 {
@@ -203,14 +195,13 @@ static void merge_reply_events(struct events_request *request, int node)
         int count = 0;
 
         for (char *line; count < request->count && (line = strsep(&rest, "\n"));) {
-                json_t *json = json_loads(line, 0, NULL);
+                json_auto_t *json = json_loads(line, 0, NULL);
                 struct timeline_entry *entry = &request->timeline.entry[request->timeline.n];
                 if (json && view_event_from_json(json, &entry->event) == 0) {
                         entry->node = node;
                         request->timeline.n++;
                         count++;
                 }
-                json_decref(json);
         }
 }
 
@@ -345,33 +336,26 @@ static bool write_pending_events_request(const struct event_collector *collector
 
         if (!request || !request->answer[node].wanted || request->answer[node].complete)
                 return false;
-        encode_events_request(request, node, w);
-        return true;
-}
-
-static bool write_next_events_chunk(struct event_collector *collector, int node, struct writer *w)
-{
-        if (!collector->outgoing[node].due)
-                return false;
-        encode_reply_chunk(&collector->outgoing[node], w);
+        writer_put_u32(w, request->number);
+        writer_put_u16(w, request->count);
+        writer_put_u16(w, request->answer[node].first_missing);
+        writer_put_u16(w, request->answer[node].chunks);
         return true;
 }
 
 static bool write_piggyback(struct core *core, int type, int node, struct writer *w)
 {
-        if (type == PIGGYBACK_EVENTS_REQUEST)
-                return write_pending_events_request(core->event_collector, node, w);
-        if (type == PIGGYBACK_EVENTS_REPLY)
-                return write_next_events_chunk(core->event_collector, node, w);
         writer_put_u8(w, (uint8_t)type);
-        if (type == PIGGYBACK_ADMIN)
-                return core_admin_take_listen_request(node);
-        if (type == PIGGYBACK_PROBLEMS)
-                return core_problems_write_report(core, node, w);
-        if (type == PIGGYBACK_DESCRIPTION)
-                return core_inspection_write(core, node, w);
-        return type == PIGGYBACK_DATABASE_REQUEST ? core_database_write_request(node, w)
-                                                  : core_database_write_reply(core, node, w);
+        switch (type) {
+        case PIGGYBACK_EVENTS_REQUEST: return write_pending_events_request(core->event_collector, node, w);
+        case PIGGYBACK_EVENTS_REPLY:
+                return write_next_events_chunk(&core->event_collector->outgoing[node], w);
+        case PIGGYBACK_ADMIN: return core_admin_take_listen_request(node);
+        case PIGGYBACK_PROBLEMS: return core_problems_write_report(core, node, w);
+        case PIGGYBACK_DESCRIPTION: return core_inspection_write(core, node, w);
+        case PIGGYBACK_DATABASE_REQUEST: return core_database_write_request(node, w);
+        default: return core_database_write_reply(core, node, w);
+        }
 }
 
 size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size)

@@ -4,6 +4,7 @@
 #include "daemon/core/core.h"
 
 #include "api/library/status_file.h"
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/system/boot_id.h"
 #include "base/text.h"
@@ -44,25 +45,21 @@ static struct status_file *map_status_file(int fd)
  * updates. Returns 0 or a negative errno. */
 static int reuse_status_file(const char *path, struct status_file_writer *w)
 {
+        auto_close int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
         struct stat st;
 
-        w->fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-        if (w->fd == -1)
+        if (fd == -1 || fstat(fd, &st) == -1)
                 return -errno;
-        int error = fstat(w->fd, &st) == -1                    ? -errno
-                    : st.st_size == sizeof(struct status_file) ? 0
-                                                               : -EBADMSG;
-        w->mapping = error ? NULL : map_status_file(w->fd);
-        if (w->mapping && (w->mapping->magic != STATUS_FILE_MAGIC ||
-                           w->mapping->group_size != sizeof(struct status_file_group))) {
-                munmap(w->mapping, sizeof(struct status_file));
-                w->mapping = NULL;
+        struct status_file *file = st.st_size == sizeof(*file) ? map_status_file(fd) : NULL;
+        if (!file)
+                return -EBADMSG;
+        if (file->magic != STATUS_FILE_MAGIC || file->group_size != sizeof(struct status_file_group)) {
+                munmap(file, sizeof(*file));
+                return -EBADMSG;
         }
-        if (!error && !w->mapping)
-                error = -EBADMSG;
-        if (error)
-                close(w->fd);
-        return error;
+        w->mapping = file;
+        w->fd = take_fd(&fd);
+        return 0;
 }
 
 static int create_status_file(const char *path, struct status_file_writer *w)

@@ -147,7 +147,6 @@ static void fill_resource_status(struct core *core, int group, bool here, struct
 
 static void fill_check_status(struct core *core, int group, struct view_group *v)
 {
-        static const char *const names[] = {"unknown", "up", "down"};
         const struct config_group *g = &core->config->group[group];
         char text[REASON_TEXT_SIZE];
         struct check_result result;
@@ -160,7 +159,7 @@ static void fill_check_status(struct core *core, int group, struct view_group *v
                 c->age_us = -1;
                 if (!core->checker || !checker_get_result(core->checker, g->check[i].id, &result, text))
                         continue;
-                text_copy(c->state, sizeof(c->state), names[result.state]);
+                text_copy(c->state, sizeof(c->state), check_state_name(result.state));
                 text_copy(c->text, sizeof(c->text), text);
                 c->age_us = span_between(result.since, instant_now()).us;
         }
