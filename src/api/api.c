@@ -476,24 +476,18 @@ static bool is_socket_in_use(const char *path)
 static int listen_on(struct api *api, const char *path)
 {
         struct stat st;
-        int error;
 
-        if (!text_copy(api->path, sizeof(api->path), path)) {
-                api->path[0] = '\0';
+        if (strlen(path) >= sizeof(api->path))
                 return -ENAMETOOLONG;
-        }
-        if (is_socket_in_use(path)) {
-                /* The socket belongs to another process, so api_free() must not remove it. */
-                api->path[0] = '\0';
+        if (is_socket_in_use(path))
                 return -EADDRINUSE;
-        }
         if (lstat(path, &st) == 0 && S_ISSOCK(st.st_mode))
                 unlink(path);
-        error = uv_pipe_bind(&api->server, path);
-        if (error) {
-                api->path[0] = '\0';
+        int error = uv_pipe_bind(&api->server, path);
+        if (error)
                 return error;
-        }
+        /* Set the path only now, because api_free() must not remove the socket of another process. */
+        text_copy(api->path, sizeof(api->path), path);
         /* Set the file mode before listen(). No client can connect before listen(), so the mode that the
          * umask gave the socket is never exposed. */
         if (chmod(path, 0660) == -1)

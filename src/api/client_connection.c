@@ -15,7 +15,6 @@
 /* Output that is queued for a client. */
 struct queued_write {
         uv_write_t request;
-        size_t n;
         char bytes[];
 };
 
@@ -103,7 +102,6 @@ void api_client_send_bytes(struct api_client *c, const char *bytes, size_t n)
         }
         struct queued_write *p = malloc(sizeof(*p) + n);
         assert(p);
-        p->n = n;
         p->request.data = p;
         memcpy(p->bytes, bytes, n);
         uv_buf_t buffer = uv_buf_init(p->bytes, (unsigned)n);

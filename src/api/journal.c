@@ -3,7 +3,9 @@
 #include "api/journal.h"
 
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -49,7 +51,6 @@ struct journal_disk {
                 refcount;
         /* Only the worker thread uses the remaining fields. */
         char path[PATH_MAX];
-        char old_path[PATH_MAX];
         int fd;
         off_t size;
         bool broken_line; /* The file ends with an incomplete line, so a newline must be written first. */
@@ -76,10 +77,9 @@ static int open_file(struct journal_disk *d)
 
 static int rotate_file(struct journal_disk *d)
 {
-        if (rename(d->path, d->old_path) == -1)
+        if (rename(d->path, PATH_FORMAT("%s.old", d->path)) == -1)
                 return -errno;
-        close(d->fd);
-        d->fd = -1;
+        cleanup_close(&d->fd);
         return open_file(d);
 }
 
@@ -112,11 +112,9 @@ static void drop_reference(struct journal_disk *d)
 {
         if (atomic_fetch_sub(&d->refcount, 1) > 1)
                 return;
-        for (int i = 0; i < 2; i++)
-                if (d->pipe[i] != -1)
-                        close(d->pipe[i]);
-        if (d->fd != -1)
-                close(d->fd);
+        cleanup_close(&d->pipe[0]);
+        cleanup_close(&d->pipe[1]);
+        cleanup_close(&d->fd);
         free(d);
 }
 
@@ -168,16 +166,11 @@ static int start_writer_thread(struct journal_disk *d)
 static int journal_disk_open(const char *path, struct journal_disk **ret_disk)
 {
         struct journal_disk *d = calloc(1, sizeof(*d));
-        int error = 0;
 
         assert(d);
         d->fd = d->pipe[0] = d->pipe[1] = -1;
         d->refcount = 1;
-        if (!text_copy(d->path, sizeof(d->path), path) ||
-            (size_t)snprintf(d->old_path, sizeof(d->old_path), "%s.old", path) >= sizeof(d->old_path))
-                error = -ENAMETOOLONG;
-        if (!error)
-                error = start_writer_thread(d);
+        int error = text_copy(d->path, sizeof(d->path), path) ? start_writer_thread(d) : -ENAMETOOLONG;
         if (error) {
                 drop_reference(d);
                 return error;
@@ -193,8 +186,7 @@ static void journal_disk_close(struct journal_disk *d)
 
         if (!d)
                 return;
-        close(d->pipe[1]);
-        d->pipe[1] = -1;
+        cleanup_close(&d->pipe[1]);
         clock_gettime(CLOCK_REALTIME, &until);
         until.tv_sec += CLOSE_TIMEOUT_S;
         if (pthread_timedjoin_np(d->thread, NULL, &until) != 0)
@@ -258,8 +250,7 @@ static bool previous_event(struct reverse_line_iterator *lines, struct view_even
 
         while (previous_line(lines, &line, &n)) {
                 json_auto_t *json = json_loadb(line, n, 0, NULL);
-                int error = json ? view_event_from_json(json, ret_event) : -EBADMSG;
-                if (!error)
+                if (view_event_from_json(json, ret_event) == 0)
                         return true;
         }
         return false;
@@ -301,15 +292,16 @@ static void append_to_buffer(struct journal *j, const char *lines, size_t n)
 }
 
 /* Loads the newest lines of the file `path`, if it exists. Returns 0 or a negative errno. */
-static int load_log_file(struct journal *j, const char *path, char *buffer)
+static int load_log_file(struct journal *j, const char *path)
 {
+        auto_free char *buffer = NULL;
         struct stat st;
 
         if (stat(path, &st) == -1)
                 return errno == ENOENT ? 0 : -errno;
         if (!S_ISREG(st.st_mode))
                 return 0;
-        ssize_t n = file_read(path, buffer, FILE_SIZE_MAX);
+        ssize_t n = file_read_all(path, FILE_SIZE_MAX, &buffer);
         if (n == -EFBIG)
                 /* haven never writes an event log this large. Ignore the file; the next rotation replaces
                  * it. */
@@ -327,16 +319,11 @@ static int load_log_file(struct journal *j, const char *path, char *buffer)
 
 static int load_log_files(struct journal *j, const char *path)
 {
-        char old_path[PATH_MAX], *buffer = malloc(FILE_SIZE_MAX);
+        int error = load_log_file(j, PATH_FORMAT("%s.old", path));
         struct view_event e;
 
-        assert(buffer);
-        int error = (size_t)snprintf(old_path, sizeof(old_path), "%s.old", path) < sizeof(old_path)
-                            ? load_log_file(j, old_path, buffer)
-                            : -ENAMETOOLONG;
         if (!error)
-                error = load_log_file(j, path, buffer);
-        free(buffer);
+                error = load_log_file(j, path);
         struct reverse_line_iterator lines = iterate_from_end(j);
         if (!error && previous_event(&lines, &e))
                 j->last = e.number;

@@ -166,11 +166,6 @@ void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *
 
 #define NAME_COLUMN_WIDTH_MIN 6 /* Minimum width of the column of names. */
 
-static void print_count(const struct styled_output *out, int64_t n, const char *one, const char *many)
-{
-        fprintf(out->to, "%lld %s", (long long)n, n == 1 ? one : many);
-}
-
 /* Begins a line of the cluster section with its label. The caller prints the rest. */
 static void print_label(const struct styled_output *out, const char *label)
 {
@@ -426,15 +421,13 @@ static void print_node(const struct styled_output *out, const struct view_node *
         if (n->self) {
                 fputs("this node", out->to);
                 before = "; ";
-        } else if (n->link_count > 0 && links_all_up(n)) {
-                print_count(out, n->link_count, "link up", "links up");
-                before = "; ";
         } else if (n->link_count > 0) {
                 int up = 0;
                 for (int i = 0; i < n->link_count; i++)
                         up += strcmp(n->link[i].state, "up") == 0;
-                fprintf(out->to, "%d of ", up);
-                print_count(out, n->link_count, "link up", "links up");
+                if (up < n->link_count)
+                        fprintf(out->to, "%d of ", up);
+                fprintf(out->to, "%d %s up", n->link_count, n->link_count == 1 ? "link" : "links");
                 before = "; ";
         }
         if (n->text[0]) {

@@ -20,8 +20,7 @@
 
 void connection_close(struct control_connection *c)
 {
-        if (c->fd != -1)
-                close(c->fd);
+        cleanup_close(&c->fd);
         free(c->input);
         *c = (struct control_connection){.fd = -1};
 }

@@ -75,18 +75,14 @@ static bool parse_layout_version_option(const char *given, unsigned *ret_layout,
         return false;
 }
 
-static enum options_result apply_defaults(struct daemon_options *o, FILE *errors)
+static bool use_hostname_as_node(char node[static NAME_SIZE], FILE *errors)
 {
         char host[HOST_NAME_MAX + 1] = "";
 
-        if (o->node[0] == '\0') {
-                gethostname(host, sizeof(host) - 1); /* This fails only if the buffer is too small. */
-                if (strlen(host) >= NAME_SIZE)
-                        host[strcspn(host, ".")] = '\0'; /* A node can be named without its domain. */
-                if (!parse_node_option(host, o->node, errors))
-                        return OPTIONS_INVALID;
-        }
-        return OPTIONS_RUN;
+        gethostname(host, sizeof(host) - 1); /* This fails only if the buffer is too small. */
+        if (strlen(host) >= NAME_SIZE)
+                host[strcspn(host, ".")] = '\0'; /* A node can be named without its domain. */
+        return parse_node_option(host, node, errors);
 }
 
 enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors,
@@ -128,7 +124,7 @@ enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors
                 fprintf(errors, "havend: unexpected argument '%s'; see havend --help\n", argv[optind]);
                 return OPTIONS_INVALID;
         }
-        if (!good || apply_defaults(&o, errors) == OPTIONS_INVALID)
+        if (!good || (!o.node[0] && !use_hostname_as_node(o.node, errors)))
                 return OPTIONS_INVALID;
         *ret_options = o;
         return OPTIONS_RUN;

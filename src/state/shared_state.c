@@ -2,6 +2,8 @@
  * haven-core use this code. */
 #include "state/shared_state.h"
 
+#include "base/cleanup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stddef.h>
@@ -36,7 +38,7 @@ static struct shared_state *map_memfd(int fd)
 int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd)
 {
         struct shared_state *shared = NULL;
-        int fd = memfd_create("haven-ledger", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+        auto_close int fd = memfd_create("haven-ledger", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 
         if (fd == -1)
                 return -errno;
@@ -45,11 +47,8 @@ int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *re
         if (ftruncate(fd, SHARED_STATE_SIZE) == 0 &&
             fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0)
                 shared = map_memfd(fd);
-        if (!shared) {
-                int error = -errno;
-                close(fd);
-                return error;
-        }
+        if (!shared)
+                return -errno;
         shared->magic = SHARED_STATE_MAGIC;
         shared->version = SHARED_STATE_VERSION;
         shared->boot = boot;
@@ -58,7 +57,7 @@ int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *re
         shared->has_extra_addresses = 1;
         shared->can_detach = true;
         *ret_ledger = shared;
-        *ret_fd = fd;
+        *ret_fd = take_fd(&fd);
         return 0;
 }
 

@@ -1,8 +1,11 @@
-/* Reads, writes and initializes the state file. Used by haven-core and by the command-line tool. */
+/* Reads, writes and initializes the state file and the boot count, which counts the starts of havend. */
 #include "state/state_file.h"
 
 #include "base/bytes.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "cluster/message.h"
 #include "cluster/version.h"
@@ -11,6 +14,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -89,8 +93,8 @@ static void put_padding(struct writer *w, const uint8_t *start)
 
 static int state_encode(const struct persistent_state *s, uint8_t bytes[static STATE_FILE_SIZE_MAX])
 {
-        uint8_t digest[STATE_HASH_SIZE], *content;
-        struct writer body, header, tail;
+        uint8_t *content;
+        struct writer body, header;
 
         writer_init(&body, bytes + STATE_HEADER_SIZE,
                     STATE_FILE_SIZE_MAX - STATE_HEADER_SIZE - STATE_HASH_SIZE);
@@ -120,9 +124,7 @@ static int state_encode(const struct persistent_state *s, uint8_t bytes[static S
         writer_put_u32(&header, STATE_MAGIC);
         writer_put_u16(&header, STATE_VERSION);
         writer_put_u32(&header, (uint32_t)(length - STATE_HEADER_SIZE));
-        compute_hash(bytes, length, digest);
-        writer_init(&tail, bytes + length, STATE_HASH_SIZE);
-        writer_put_bytes(&tail, digest, STATE_HASH_SIZE);
+        compute_hash(bytes, length, bytes + length);
         return (int)(length + STATE_HASH_SIZE);
 }
 
@@ -241,6 +243,54 @@ int state_save(const char *dir, const struct persistent_state *state)
         return n < 0 ? n : file_replace_preallocated(path, bytes, (size_t)n, sizeof(bytes), 0600);
 }
 
+#define BOOT_COUNT_TEXT_SIZE 24 /* 20 digits, a newline and the NUL */
+
+int state_read_boot_count(const char *dir, uint64_t *ret_boot)
+{
+        char path[PATH_SIZE], text[BOOT_COUNT_TEXT_SIZE];
+
+        *ret_boot = 0;
+        int error = path_join(dir, PATH_BOOT_COUNT, path);
+        if (error)
+                return error;
+        ssize_t n = file_read_text(path, text, sizeof(text));
+        if (n < 0)
+                return n == -EFBIG ? -EBADMSG : (int)n;
+        if (!text_ends_with(text, "\n"))
+                return -EBADMSG;
+        text[strlen(text) - 1] = '\0';
+        return number_parse(text, 1, UINT64_MAX - 1, ret_boot) ? 0 : -EBADMSG;
+}
+
+int state_write_boot_count(const char *dir, uint64_t boot)
+{
+        char path[PATH_SIZE], text[BOOT_COUNT_TEXT_SIZE];
+
+        int error = path_join(dir, PATH_BOOT_COUNT, path);
+        if (error)
+                return error;
+        int n = snprintf(text, sizeof(text), "%" PRIu64 "\n", boot);
+        error = file_replace_preallocated(path, text, (size_t)n, sizeof(text), 0600);
+        /* file_replace_preallocated() normally works on a full disk, because it reserves spare blocks in
+         * advance. If the disk filled up before it could do so, overwrite the file in place. */
+        return error == -ENOSPC || error == -EDQUOT ? file_overwrite(path, text, (size_t)n) : error;
+}
+
+int state_increment_boot_count(const char *dir, uint64_t *ret_boot)
+{
+        uint64_t boot;
+
+        *ret_boot = 0;
+        int error = state_read_boot_count(dir, &boot);
+        if (error)
+                return error == -ENOENT ? 0 : error;
+        error = state_write_boot_count(dir, boot + 1);
+        if (error)
+                return error;
+        *ret_boot = boot + 1;
+        return 0;
+}
+
 /* Returns whether `dir` has a state that `haven init` must not overwrite without --force. That is the state
  * of a voting node, or a state that cannot be read. The state of a node that is waiting to get its vote back
  * may be overwritten, because the cluster does not rely on it. */
@@ -255,15 +305,9 @@ static bool has_state_to_preserve(const char *dir)
 
 int state_lock(const char *dir)
 {
-        int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-        if (fd == -1)
-                return -errno;
-        if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-                return fd;
-        int error = -errno;
-        close(fd);
-        return error;
+        return fd == -1 || flock(fd, LOCK_EX | LOCK_NB) == -1 ? -errno : take_fd(&fd);
 }
 
 static int write_initial_state(const char *dir, const char *node, char text[static STATE_ERROR_SIZE])
@@ -290,14 +334,13 @@ static int write_initial_state(const char *dir, const char *node, char text[stat
 
 static int remove_replica_state(int parent, const char *name)
 {
-        int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), error = 0;
+        auto_close int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
         if (fd == -1)
                 return errno == ENOTDIR || errno == ELOOP ? 0 : -errno;
         if ((unlinkat(fd, PATH_REPLICA_STATE, 0) == -1 && errno != ENOENT) || fsync(fd) == -1)
-                error = -errno;
-        close(fd);
-        return error;
+                return -errno;
+        return 0;
 }
 
 /* Deletes the node's records of its database copies, because epochs and versions start over after
@@ -307,15 +350,13 @@ static int remove_all_replica_states(const char *dir, char text[static STATE_ERR
 {
         char path[PATH_SIZE];
         int error = path_database_state_dir(dir, path);
-        DIR *all = error ? NULL : opendir(path);
+        auto_closedir DIR *all = error ? NULL : opendir(path);
 
         if (!error && !all && errno != ENOENT)
                 error = -errno;
         for (struct dirent *e; !error && all && (e = readdir(all)) != NULL;)
                 if (e->d_name[0] != '.')
                         error = remove_replica_state(dirfd(all), e->d_name);
-        if (all)
-                closedir(all);
         if (error)
                 snprintf(
                         text, STATE_ERROR_SIZE,
@@ -326,10 +367,9 @@ static int remove_all_replica_states(const char *dir, char text[static STATE_ERR
 
 int state_init(const char *dir, const char *node, bool force, char text[static STATE_ERROR_SIZE])
 {
-        int error;
+        int error = directory_create(dir, 0700);
 
-        if (mkdir(dir, 0700) == -1 && errno != EEXIST) {
-                error = -errno;
+        if (error) {
                 snprintf(
                         text, STATE_ERROR_SIZE,
                         "%s: cannot create the state directory: %s; run 'haven init' as root, and check that the parent directory exists and is writable",
@@ -343,7 +383,7 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
                         dir);
                 return -EEXIST;
         }
-        int lock = has_state_to_preserve(dir) ? state_lock(dir) : -1;
+        auto_close int lock = has_state_to_preserve(dir) ? state_lock(dir) : -1;
         if (lock == -EWOULDBLOCK) {
                 snprintf(
                         text, STATE_ERROR_SIZE,
@@ -352,9 +392,5 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
                 return -EBUSY;
         }
         error = remove_all_replica_states(dir, text);
-        if (!error)
-                error = write_initial_state(dir, node, text);
-        if (lock >= 0)
-                close(lock);
-        return error;
+        return error ? error : write_initial_state(dir, node, text);
 }

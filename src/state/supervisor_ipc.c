@@ -2,6 +2,7 @@
  * use. */
 #include "state/supervisor_ipc.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -16,12 +17,11 @@
 static int take_fd_from_env(const char *name)
 {
         const char *text = getenv(name);
-        char *end;
+        uint64_t fd;
 
         if (!text)
                 return -ENOENT;
-        long fd = strtol(text, &end, 10);
-        if (*text == '\0' || *end != '\0' || fd < 0 || fd > INT_MAX)
+        if (!number_parse(text, 0, INT_MAX, &fd))
                 return -EINVAL;
         if (fcntl((int)fd, F_SETFD, FD_CLOEXEC) == -1)
                 return -errno;

@@ -141,18 +141,17 @@ bool cgroup_is_database_process(const char *path, pid_t pid)
 /* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
  * is forked in the meantime survives unless this function is called again. Such kernels offer no way to avoid
  * this race. */
-static void kill_each_process(const char *dir)
+static int kill_each_process(const char *dir)
 {
         char line[32];
 
         auto_fclose FILE *procs = file_open_stream(PATH_FORMAT("%s/cgroup.procs", dir));
-        if (!procs)
-                return;
-        while (fgets(line, sizeof(line), procs)) {
+        while (procs && fgets(line, sizeof(line), procs)) {
                 long pid = strtol(line, NULL, 10);
                 if (pid > 1)
                         kill((pid_t)pid, SIGKILL);
         }
+        return 0;
 }
 
 /* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or
@@ -177,12 +176,6 @@ static int for_each_directory(const char *path, int (*visit)(const char *dir))
         return first_error;
 }
 
-static int visit_kill(const char *dir)
-{
-        kill_each_process(dir);
-        return 0;
-}
-
 static int visit_remove(const char *dir)
 {
         return rmdir(dir) == -1 && errno != ENOENT ? -errno : 0;
@@ -194,7 +187,7 @@ int cgroup_kill(const char *path)
 
         if (error != -ENOENT || access(path, F_OK) == -1)
                 return error;
-        return for_each_directory(path, visit_kill);
+        return for_each_directory(path, kill_each_process);
 }
 
 /* A cgroup cannot be removed while it has processes, and killed processes take a moment to leave it. This
@@ -215,12 +208,10 @@ int cgroup_kill_and_remove(const char *path)
 static int move_processes(const char *from, const char *to)
 {
         const struct timespec pause = {.tv_nsec = DRAIN_POLL_NS};
-        char path[PATH_MAX], line[32];
+        char line[32];
 
-        if ((size_t)snprintf(path, sizeof(path), "%s/cgroup.procs", from) >= sizeof(path))
-                return -ENAMETOOLONG;
         for (int i = 0; i < DRAIN_ATTEMPTS_MAX; i++) {
-                auto_fclose FILE *procs = file_open_stream(path);
+                auto_fclose FILE *procs = file_open_stream(PATH_FORMAT("%s/cgroup.procs", from));
                 bool empty = true;
                 int error = 0;
                 if (!procs)

@@ -36,11 +36,7 @@ void supervisor_daemonize(struct supervisor *s)
 {
         int fds[2];
 
-        if (pipe2(fds, O_CLOEXEC) == -1) {
-                log_error("cannot run in the background: %s", strerror(errno));
-                exit(HAVEND_EXIT_FAILURE);
-        }
-        pid_t child = fork();
+        pid_t child = pipe2(fds, O_CLOEXEC) == -1 ? -1 : fork();
         if (child == -1) {
                 log_error("cannot run in the background: %s", strerror(errno));
                 exit(HAVEND_EXIT_FAILURE);

@@ -133,28 +133,28 @@ bool supervisor_was_reexecuted(void)
         return getenv(ENV_REEXEC_STATE) != NULL;
 }
 
-static bool parse_state_pair(struct supervisor *s, const char *word)
+static bool parse_state_pair(struct supervisor *s, char *word)
 {
-        const char *value = strchr(word, '=');
+        char *value = strchr(word, '=');
         long long number;
         char *end;
 
-        if (!value++)
+        if (!value)
                 return false;
-        size_t n = (size_t)(value - 1 - word);
-        if (strncmp(word, "oom", n) == 0 && n == 3) {
+        *value++ = '\0';
+        if (strcmp(word, "oom") == 0) {
                 text_copy(s->oom_adjust, sizeof(s->oom_adjust), strcmp(value, "none") == 0 ? "" : value);
                 return true;
         }
         number = strtoll(value, &end, 10);
         if (*value == '\0' || *end != '\0')
                 return false;
-        if (strncmp(word, "core", n) == 0 && n == 4)
+        if (strcmp(word, "core") == 0)
                 s->core = (pid_t)number;
-        else if (strncmp(word, "started", n) == 0 && n == 7)
+        else if (strcmp(word, "started") == 0)
                 s->core_started = (instant){number};
         for (size_t i = 0; i < ARRAY_SIZE(inherited_fds); i++)
-                if (strlen(inherited_fds[i].name) == n && strncmp(word, inherited_fds[i].name, n) == 0)
+                if (strcmp(word, inherited_fds[i].name) == 0)
                         *inherited_fd_field(s, i) = (int)number;
         return true;
 }
