@@ -97,8 +97,7 @@ static bool read_ca_file(struct alert_message *m)
 
         if (path[0] == '\0')
                 return true;
-        m->ca = malloc(CA_FILE_SIZE_MAX);
-        n = m->ca ? file_read(path, m->ca, CA_FILE_SIZE_MAX) : -ENOMEM;
+        n = file_read_all(path, CA_FILE_SIZE_MAX, &m->ca);
         if (n < 0) {
                 alert_print_failure(path, strerror((int)-n));
                 return false;
@@ -344,19 +343,12 @@ static int log_notification(const struct alert_message *m, const json_t *one)
 
 static int deliver_to_system_log(const struct alert_message *m)
 {
-        const json_t *list = json_object_get(json_object_get(m->json, "message"), "alerts"), *one;
+        const json_t *list = json_object_get(json_object_get(m->json, "message"), "alerts");
         int error = m->probe ? system_log_probe() : 0;
-        size_t i;
 
-        if (error != 0)
-                return alert_print_failure("system log", strerror(-error));
-        json_array_foreach(list, i, one)
-        {
-                int r = log_notification(m, one);
-                if (r != 0)
-                        return alert_print_failure("system log", strerror(-r));
-        }
-        return EXIT_SUCCESS;
+        for (size_t i = 0; !error && i < json_array_size(list); i++)
+                error = log_notification(m, json_array_get(list, i));
+        return error ? alert_print_failure("system log", strerror(-error)) : EXIT_SUCCESS;
 }
 
 /* --- Alert programs --- */

@@ -64,7 +64,7 @@ struct alert_queue {
         enum alert_queue_role role;
         span first_retry_delay;
         struct alert_destination *destinations;
-        uv_timer_t *timer; /* Freed after libuv has closed the handle. */
+        uv_timer_t timer; /* The queue is freed after libuv has closed this handle. */
         uint32_t counter;
         int64_t newest_us; /* Timestamp of the latest notification created on this node. */
 };
@@ -656,10 +656,10 @@ static void schedule_delivery(struct alert_queue *queue, span after)
 {
         uint64_t ms = (uint64_t)span_to_ms(after);
 
-        if (uv_is_active((uv_handle_t *)queue->timer) && uv_timer_get_due_in(queue->timer) <= ms)
+        if (uv_is_active((uv_handle_t *)&queue->timer) && uv_timer_get_due_in(&queue->timer) <= ms)
                 return;
         uv_update_time(queue->loop);
-        uv_timer_start(queue->timer, on_timer, ms, 0);
+        uv_timer_start(&queue->timer, on_timer, ms, 0);
 }
 
 void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role)
@@ -686,11 +686,7 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
 {
         struct alert_queue *queue = calloc(1, sizeof(*queue));
 
-        if (queue == NULL)
-                return -ENOMEM;
-        queue->timer = calloc(1, sizeof(*queue->timer));
-        if (queue->timer == NULL || !text_copy(queue->program, sizeof(queue->program), program)) {
-                free(queue->timer);
+        if (queue == NULL || !text_copy(queue->program, sizeof(queue->program), program)) {
                 free(queue);
                 return -ENOMEM;
         }
@@ -699,8 +695,8 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
         queue->hooks = *hooks;
         queue->first_retry_delay = span_s(1);
         alert_queue_reload(queue, config, self);
-        uv_timer_init(loop, queue->timer);
-        queue->timer->data = queue;
+        uv_timer_init(loop, &queue->timer);
+        queue->timer.data = queue;
         *ret_queue = queue;
         return 0;
 }
@@ -717,8 +713,7 @@ void alert_queue_free(struct alert_queue *queue)
                         delivery_abort(dest->delivery);
                 free(dest);
         }
-        uv_close((uv_handle_t *)queue->timer, loop_free_handle);
-        free(queue);
+        uv_close((uv_handle_t *)&queue->timer, loop_free_handle_data);
 }
 
 static bool is_configured_history_key(const struct alert_queue *queue, uint64_t key)
@@ -809,7 +804,7 @@ static void summarize_queue(const struct alert_queue *queue, struct queue_summar
         for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
              (r = alert_state_next(&at));) {
                 q->count++;
-                if (notification_decode(r->bytes, r->size, &n) != 0)
+                if (!read_notification(r, &n))
                         continue;
                 if (q->oldest_wall_us == 0 || n.wall_us < q->oldest_wall_us)
                         q->oldest_wall_us = n.wall_us;
@@ -831,7 +826,7 @@ static bool is_delivery_failing(const struct alert_destination *dest)
                 return false;
         for (struct alert_cursor at = {dest->queue->alert_state, ALERT_RECORD_NOTIFICATION};
              (r = alert_state_next(&at));)
-                if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, dest->name) == 0 &&
+                if (read_notification(r, &n) && strcmp(n.alert, dest->name) == 0 &&
                     strcmp(n.recipient, dest->recipient) == 0)
                         return true;
         return false;

@@ -1,6 +1,7 @@
 /* Builds the webhook messages for chat services. haven-core passes them to haven-alert, which posts them. */
 #include "monitor/alert/chat_format.h"
 
+#include "base/json_map.h"
 #include "base/system/memory_file.h"
 
 #include <assert.h>
@@ -51,11 +52,6 @@ static void write_notification(FILE *to, enum webhook_style style, const struct 
                 notification_format_time(n->wall_us, when));
 }
 
-static void set_json_string(json_t *object, const char *key, const char *text)
-{
-        json_object_set_new(object, key, notification_json_string(text));
-}
-
 /* Builds a Markdown message with `subject` as inline code and `body` as a code block. */
 static json_t *build_markdown_message(enum webhook_style style, const char *subject, const char *body)
 {
@@ -67,14 +63,14 @@ static json_t *build_markdown_message(enum webhook_style style, const char *subj
 
                 if (asprintf(&text, "```\n%s```", body) == -1)
                         abort();
-                set_json_string(block, "description", text);
+                alert_json_set(block, "description", text);
                 json_object_set_new(message, "embeds", json_pack("[o]", block));
                 json_object_set_new(message, "allowed_mentions", json_pack("{s:[]}", "parse"));
                 free(text);
         }
         if (asprintf(&text, style == WEBHOOK_DISCORD ? "`%s`" : "`%s`\n```\n%s```", subject, body) == -1)
                 abort();
-        set_json_string(message, style == WEBHOOK_DISCORD ? "content" : "text", text);
+        alert_json_set(message, style == WEBHOOK_DISCORD ? "content" : "text", text);
         free(text);
         return message;
 }
@@ -86,17 +82,17 @@ static json_t *build_teams_card(const char *subject, char *body)
         json_t *lines = json_array(), *message = json_object();
 
         json_array_append_new(lines, json_pack("{s:s,s:[{s:s,s:o,s:s}]}", "type", "RichTextBlock", "inlines",
-                                               "type", "TextRun", "text", notification_json_string(subject),
+                                               "type", "TextRun", "text", json_string_sanitized(subject),
                                                "weight", "Bolder"));
         for (char *rest = body, *line; (line = strsep(&rest, "\n")) != NULL;)
                 if (line[0] != '\0')
                         json_array_append_new(lines,
                                               json_pack("{s:s,s:s,s:[{s:s,s:o}]}", "type", "RichTextBlock",
                                                         "spacing", "None", "inlines", "type", "TextRun",
-                                                        "text", notification_json_string(line)));
-        set_json_string(message, "type", "message");
-        set_json_string(message, "summary", subject);
-        set_json_string(message, "text", subject); /* For legacy Teams connectors, which ignore the card. */
+                                                        "text", json_string_sanitized(line)));
+        alert_json_set(message, "type", "message");
+        alert_json_set(message, "summary", subject);
+        alert_json_set(message, "text", subject); /* For legacy Teams connectors, which ignore the card. */
         json_object_set_new(message, "attachments",
                             json_pack("[{s:s,s:{s:s,s:s,s:o}}]", "contentType",
                                       "application/vnd.microsoft.card.adaptive", "content", "type",

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/io.h"
+#include "base/json_map.h"
 #include "base/redact.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
@@ -199,13 +200,8 @@ static json_t *strings_to_json(char *const *list)
         json_t *array = json_array();
 
         for (; list != NULL && *list != NULL; list++)
-                json_array_append_new(array, notification_json_string(*list));
+                json_array_append_new(array, json_string_sanitized(*list));
         return array;
-}
-
-static void set_json_string(json_t *object, const char *key, const char *text)
-{
-        json_object_set_new(object, key, notification_json_string(text));
 }
 
 static bool is_probe(const struct delivery_setup *s)
@@ -231,21 +227,21 @@ static json_t *build_settings_json(const struct delivery_setup *s, const char *o
         json_t *message = json_object();
         char *const one[] = {(char *)only, NULL};
 
-        set_json_string(message, "kind", config_alert_type_name(a->type));
+        alert_json_set(message, "kind", config_alert_type_name(a->type));
         json_object_set_new(message, "to", strings_to_json(only[0] != '\0' ? one : a->to));
-        set_json_string(message, "from", a->from);
-        set_json_string(message, "server", a->server);
-        set_json_string(message, "tls",
-                        a->tls == MAIL_TLS_REQUIRE ? "require"
-                        : a->tls == MAIL_TLS_OFF   ? "off"
-                                                   : "try");
-        set_json_string(message, "user", a->user);
-        set_json_string(message, "url", a->url);
+        alert_json_set(message, "from", a->from);
+        alert_json_set(message, "server", a->server);
+        alert_json_set(message, "tls",
+                       a->tls == MAIL_TLS_REQUIRE ? "require"
+                       : a->tls == MAIL_TLS_OFF   ? "off"
+                                                  : "try");
+        alert_json_set(message, "user", a->user);
+        alert_json_set(message, "url", a->url);
         json_object_set_new(message, "header", strings_to_json(a->header));
-        set_json_string(message, "secret_file", a->secret_file);
-        set_json_string(message, "ca", a->ca);
+        alert_json_set(message, "secret_file", a->secret_file);
+        alert_json_set(message, "ca", a->ca);
         json_object_set_new(message, "timeout_ms", json_integer(span_to_ms(delivery_timeout(s))));
-        set_json_string(message, "proxy", a->proxy);
+        alert_json_set(message, "proxy", a->proxy);
         return message;
 }
 
@@ -254,7 +250,7 @@ static json_t *build_probe_json(const struct delivery_setup *s)
         json_t *settings = build_settings_json(s, "");
 
         if (s->alert->argv)
-                set_json_string(settings, "program", s->alert->argv[0]);
+                alert_json_set(settings, "program", s->alert->argv[0]);
         return json_pack("{s:o}", "probe", settings);
 }
 
@@ -262,36 +258,32 @@ static json_t *build_message_json(const struct delivery_setup *s)
 {
         const struct config_alert *a = s->alert;
         json_t *message = build_settings_json(s, s->notifications->recipient);
-        char *subject = notification_format_subject(s->config->cluster, s->notifications, s->count);
-        char *body = notification_format_body(s->config->cluster, s->notifications, s->count);
+        auto_free char *subject = notification_format_subject(s->config->cluster, s->notifications, s->count);
+        auto_free char *body = notification_format_body(s->config->cluster, s->notifications, s->count);
 
-        set_json_string(message, "cluster", s->config->cluster);
-        set_json_string(message, "id", s->id);
-        set_json_string(message, "subject", subject);
-        set_json_string(message, "body", body);
+        alert_json_set(message, "cluster", s->config->cluster);
+        alert_json_set(message, "id", s->id);
+        alert_json_set(message, "subject", subject);
+        alert_json_set(message, "body", body);
         json_object_set_new(
                 message, "message",
                 a->type == ALERT_WEBHOOK && a->style != WEBHOOK_HAVEN
                         ? chat_build_payload(a->style, s->config->cluster, s->notifications, s->count)
                         : notification_batch_to_json(s->config->cluster, s->id, s->notifications, s->count));
-        free(subject);
-        free(body);
         return message;
 }
 
 static int prepare_helper_invocation(const struct delivery_setup *s, struct child_invocation *c,
                                      int *ret_output)
 {
-        json_t *message = is_probe(s) ? build_probe_json(s) : build_message_json(s);
-        char *text = json_dumps(message, JSON_COMPACT);
+        json_auto_t *message = is_probe(s) ? build_probe_json(s) : build_message_json(s);
+        auto_free char *text = json_dumps(message, JSON_COMPACT);
         int fd[2];
 
-        json_decref(message);
         if (text == NULL)
                 return -ENOMEM;
         add_argument(c, s->program);
         c->input = memory_file_create("alert", text, strlen(text));
-        free(text);
         if (c->input < 0)
                 return c->input;
         if (pipe2(fd, O_CLOEXEC) == -1)
@@ -413,9 +405,7 @@ static int spawn_child(const struct delivery_setup *s, struct child_invocation *
         span timeout = delivery_timeout(s);
 
         add_env_variable(c, "HOME", "/");
-        snprintf(c->variable[c->variable_count], ENV_VARIABLE_SIZE, "%s", CHILD_PATH_VARIABLE);
-        c->environment[c->variable_count] = c->variable[c->variable_count];
-        c->environment[++c->variable_count] = NULL;
+        add_env_variable(c, "PATH", CHILD_SEARCH_PATH);
         int r = child_start(&setup, &d->child);
         if (r != 0)
                 return r;

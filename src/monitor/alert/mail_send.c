@@ -290,7 +290,6 @@ static int on_curl_debug(CURL *curl, curl_infotype type, char *bytes, size_t n, 
 {
         struct smtp_transfer *t = user;
 
-        (void)curl;
         if (type == CURLINFO_HEADER_IN)
                 handle_reply_line(t, bytes, n);
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "QUIT", 4) != 0)

@@ -2,6 +2,7 @@
 #include "monitor/alert/notification.h"
 
 #include "base/bytes.h"
+#include "base/json_map.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
 
@@ -125,23 +126,9 @@ char *notification_format_body(const char *cluster, const struct notification *n
         return text;
 }
 
-json_t *notification_json_string(const char *text)
+void alert_json_set(json_t *object, const char *key, const char *text)
 {
-        json_t *value = json_string(text);
-
-        if (value != NULL)
-                return value;
-        char *clean = strdup(text);
-        assert(clean);
-        value = json_string(text_sanitize(clean));
-        assert(value);
-        free(clean);
-        return value;
-}
-
-static void set_json_string(json_t *object, const char *key, const char *text)
-{
-        int r = json_object_set_new(object, key, notification_json_string(text));
+        int r = json_object_set_new(object, key, json_string_sanitized(text));
         assert(r == 0);
 }
 
@@ -152,22 +139,22 @@ json_t *notification_batch_to_json(const char *cluster, const char *id, const st
         char when[NOTIFICATION_TIME_SIZE];
 
         assert(message && list);
-        set_json_string(message, "cluster", cluster);
-        set_json_string(message, "id", id);
+        alert_json_set(message, "cluster", cluster);
+        alert_json_set(message, "id", id);
         for (size_t i = 0; i < count; i++) {
                 json_t *one = json_object();
                 struct notification_subject parts;
 
                 notification_split_subject(&n[i], &parts);
-                set_json_string(one, "alert", config_alert_event_name(n[i].event));
-                set_json_string(one, "event", n[i].kind);
-                set_json_string(one, "subject", n[i].subject);
-                set_json_string(one, "watch", parts.watch);
-                set_json_string(one, "service", parts.service);
-                set_json_string(one, "host", parts.host);
-                set_json_string(one, "text", n[i].text);
-                set_json_string(one, "node", n[i].node);
-                set_json_string(one, "time", notification_format_time(n[i].wall_us, when));
+                alert_json_set(one, "alert", config_alert_event_name(n[i].event));
+                alert_json_set(one, "event", n[i].kind);
+                alert_json_set(one, "subject", n[i].subject);
+                alert_json_set(one, "watch", parts.watch);
+                alert_json_set(one, "service", parts.service);
+                alert_json_set(one, "host", parts.host);
+                alert_json_set(one, "text", n[i].text);
+                alert_json_set(one, "node", n[i].node);
+                alert_json_set(one, "time", notification_format_time(n[i].wall_us, when));
                 json_array_append_new(list, one);
         }
         json_object_set_new(message, "alerts", list);

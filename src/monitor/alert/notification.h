@@ -40,9 +40,8 @@ const char *notification_format_time(int64_t wall_us, char text[static NOTIFICAT
  * result. */
 char *notification_format_subject(const char *cluster, const struct notification *n, size_t count);
 char *notification_format_body(const char *cluster, const struct notification *n, size_t count);
-/* Returns `text` as a JSON string. Invalid UTF-8 is replaced, so that one bad byte does not cause the loss of
- * the whole message. */
-json_t *notification_json_string(const char *text);
+/* Sets a string member of a JSON object. `text` need not be valid UTF-8. */
+void alert_json_set(json_t *object, const char *key, const char *text);
 /* Returns the JSON body for a webhook. `id` is the message ID, which stays the same across retries. */
 json_t *notification_batch_to_json(const char *cluster, const char *id, const struct notification *n,
                                    size_t count);

@@ -1,6 +1,8 @@
 /* The ordered map in which haven-core and haven-checker keep their checks by ID. */
 #include "monitor/check/check_map.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -16,8 +18,8 @@ struct check_map_entry {
 
 struct check_map_bucket {
         struct check_map_entry *entry; /* Sorted by ID. */
-        uint32_t count;
-        uint32_t capacity;
+        size_t count;
+        size_t capacity;
 };
 
 /* Returns the index of the first entry whose ID is not below `id`. */
@@ -64,18 +66,6 @@ void *check_map_next(const struct check_map *map, uint32_t *id)
         return NULL;
 }
 
-static int grow_bucket(struct check_map_bucket *bucket)
-{
-        uint32_t capacity = bucket->capacity == 0 ? 8 : bucket->capacity * 2;
-        struct check_map_entry *entry = reallocarray(bucket->entry, capacity, sizeof(*entry));
-
-        if (entry == NULL)
-                return -ENOMEM;
-        bucket->entry = entry;
-        bucket->capacity = capacity;
-        return 0;
-}
-
 int check_map_put(struct check_map *map, uint32_t id, void *object)
 {
         struct check_map_bucket *bucket;
@@ -89,7 +79,7 @@ int check_map_put(struct check_map *map, uint32_t id, void *object)
         if (map->bucket == NULL)
                 return -ENOMEM;
         bucket = &map->bucket[id >> BUCKET_SHIFT];
-        if (bucket->count == bucket->capacity && grow_bucket(bucket) != 0)
+        if (!ARRAY_RESERVE(bucket->entry, bucket->capacity, bucket->count + 1))
                 return -ENOMEM;
         i = bucket_lower_bound(bucket, id);
         assert(i == bucket->count || bucket->entry[i].id != id);

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/child/environment.h"
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/handle.h"
@@ -30,7 +31,6 @@
 #define CHECKER_RESTART_BACKOFF                                                                              \
         ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(60)})
 
-static void on_timer(uv_timer_t *timer);
 static void start_or_stop_checker_process(struct checker *c);
 
 /* Saves the states of the health checks in a file, so that a restarted haven-core can resume them within the
@@ -123,7 +123,6 @@ static void checker_refresh_state_file(struct checker *c)
 {
         uint8_t bytes[8];
         struct writer to;
-        int fd;
 
         c = get_main_checker(c);
         if (c->saved_path[0] == '\0')
@@ -132,14 +131,13 @@ static void checker_refresh_state_file(struct checker *c)
                 c->dirty = write_state_file(c, c->saved_path) != 0;
                 return;
         }
-        fd = open(c->saved_path, O_WRONLY | O_CLOEXEC);
+        auto_close int fd = open(c->saved_path, O_WRONLY | O_CLOEXEC);
         if (fd == -1)
                 return;
         writer_init(&to, bytes, sizeof(bytes));
         writer_put_u64(&to, (uint64_t)instant_now().us);
         /* An error is ignored. At worst, the next haven-core starts with all checks unknown. */
         (void)!pwrite(fd, bytes, sizeof(bytes), TIMESTAMP_OFFSET);
-        close(fd);
 }
 
 static void on_autosave_timer(uv_timer_t *timer)
@@ -160,8 +158,8 @@ static void checker_schedule_save(struct checker *c)
 {
         c = get_main_checker(c);
         c->dirty = true;
-        if (c->autosave_path[0] != '\0' && !uv_is_active((uv_handle_t *)c->autosave_timer))
-                uv_timer_start(c->autosave_timer, on_autosave_timer, AUTOSAVE_DELAY_MS, 0);
+        if (c->autosave_path[0] != '\0' && !uv_is_active((uv_handle_t *)&c->autosave_timer))
+                uv_timer_start(&c->autosave_timer, on_autosave_timer, AUTOSAVE_DELAY_MS, 0);
 }
 
 static void checker_free_saved_states(struct checker *c)
@@ -243,21 +241,15 @@ static int decode_state_file(struct checker *c, struct reader *from)
 int checker_load_states(struct checker *c, const char *path)
 {
         size_t size = HEADER_SIZE + CHECK_MAP_ENTRIES_MAX * ENTRY_SIZE + 1;
-        uint8_t *bytes = malloc(size);
+        auto_free char *bytes = NULL;
         struct reader from;
-        ssize_t n;
-        int r;
 
         checker_free_saved_states(c);
-        if (bytes == NULL)
-                return -ENOMEM;
-        n = file_read(path, (char *)bytes, size);
-        r = (int)n;
-        if (n >= 0) {
-                reader_init(&from, bytes, (size_t)n);
+        int r = (int)file_read_all(path, size, &bytes);
+        if (r >= 0) {
+                reader_init(&from, bytes, (size_t)r);
                 r = decode_state_file(c, &from);
         }
-        free(bytes);
         if (r != 0)
                 checker_free_saved_states(c);
         else
@@ -380,7 +372,7 @@ static void handle_checker_process_failure(struct checker *c, const char *why, i
         log_error(
                 "checker: %s; haven restarts the haven-checker process in %s; until then, health check results are unknown",
                 why, duration_format(delay, wait));
-        uv_timer_stop(c->timer);
+        loop_timer_cancel(c->timer);
         discard_unsent_stop_packets(c);
         mark_all_checks_unknown(c, error);
 }
@@ -425,13 +417,13 @@ static void start_checker_process(struct checker *c)
         }
         c->first_unsent_id = 0;
         c->missed_keepalives = 0;
-        uv_timer_start(c->timer, on_timer, c->tick_ms, c->tick_ms);
+        loop_timer_start(c->timer, span_ms((int64_t)c->tick_ms), span_ms((int64_t)c->tick_ms));
         supervised_poll_writable(&c->helper, true);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *user)
 {
-        struct checker *c = timer->data;
+        struct checker *c = user;
 
         if (++c->missed_keepalives >= MISSED_KEEPALIVES_MAX)
                 kill_checker_process(c, "haven-checker hung and was killed");
@@ -498,7 +490,7 @@ static void start_or_stop_checker_process(struct checker *c)
                 discard_unsent_stop_packets(c);
                 supervised_stop(&c->helper, EXIT_GRACE_MS); /* haven-checker exits on EOF. */
                 supervised_cancel_restart(&c->helper);
-                uv_timer_stop(c->timer);
+                loop_timer_cancel(c->timer);
                 return;
         }
         if (c->helper.running)
@@ -612,19 +604,15 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
 
         if (c == NULL)
                 return -ENOMEM;
-        c->timer = calloc(1, sizeof(*c->timer));
-        c->autosave_timer = calloc(1, sizeof(*c->autosave_timer));
-        if (c->timer == NULL || c->autosave_timer == NULL ||
-            !text_copy(c->program, sizeof(c->program), program) ||
+        c->timer = loop_timer_new(loop, on_timer, c);
+        if (c->timer == NULL || !text_copy(c->program, sizeof(c->program), program) ||
             supervised_init(&c->helper, &helper) != 0) {
-                free(c->timer);
-                free(c->autosave_timer);
+                loop_timer_free(c->timer);
                 free(c);
                 return -ENOMEM;
         }
-        uv_timer_init(loop, c->timer);
-        uv_timer_init(loop, c->autosave_timer);
-        c->timer->data = c->autosave_timer->data = c;
+        uv_timer_init(loop, &c->autosave_timer);
+        c->autosave_timer.data = c;
         c->loop = loop;
         c->tick_ms = CHECKER_TICK_MS;
         c->on_result = on_result;
@@ -640,7 +628,7 @@ void checker_free(struct checker *c)
 
         if (c == NULL)
                 return;
-        if (uv_is_active((uv_handle_t *)c->autosave_timer))
+        if (uv_is_active((uv_handle_t *)&c->autosave_timer))
                 checker_save_states(c, c->autosave_path);
         checker_free(c->user_checker);
         for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != NULL;)
@@ -651,9 +639,8 @@ void checker_free(struct checker *c)
         checker_free_saved_states(c);
         check_map_free(&c->checks);
         check_map_free(&c->stopping);
-        uv_close((uv_handle_t *)c->timer, loop_free_handle);
-        uv_close((uv_handle_t *)c->autosave_timer, loop_free_handle);
-        free(c);
+        loop_timer_free(c->timer);
+        uv_close((uv_handle_t *)&c->autosave_timer, loop_free_handle_data);
 }
 
 static bool is_same_except_timing(const struct checker_entry *a, const struct checker_entry *b)

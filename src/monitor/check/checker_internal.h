@@ -61,10 +61,10 @@ struct checker {
         int missed_keepalives;
         uint64_t tick_ms; /* CHECKER_TICK_MS, except in tests. */
 
-        uv_timer_t *timer; /* Detects that haven-checker hangs. */
+        struct loop_timer *timer; /* Detects that haven-checker hangs. */
 
-        char autosave_path[512];    /* Path from checker_enable_autosave(), or empty. */
-        uv_timer_t *autosave_timer; /* Runs while there are unsaved changes. */
-        char saved_path[512];       /* The file that holds the saved states, or empty. */
-        bool dirty;                 /* The check states have changed since they were last saved. */
+        char autosave_path[512];   /* Path from checker_enable_autosave(), or empty. */
+        uv_timer_t autosave_timer; /* Runs while there are unsaved changes. */
+        char saved_path[512];      /* The file that holds the saved states, or empty. */
+        bool dirty;                /* The check states have changed since they were last saved. */
 };

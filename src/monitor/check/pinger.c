@@ -2,6 +2,7 @@
  * loop. */
 #include "monitor/check/pinger.h"
 
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/net/vrf.h"
 #include "base/poll.h"
@@ -255,18 +256,13 @@ static int open_socket(struct pinger *p, int family)
         endpoint->pinger = p;
         endpoint->family = family;
         endpoint->fd = icmp_socket_open(family);
-        if (endpoint->fd < 0) {
-                r = endpoint->fd;
+        r = endpoint->fd < 0 ? endpoint->fd : uv_poll_init(p->loop, &endpoint->poll, endpoint->fd);
+        if (r != 0) {
+                cleanup_close(&endpoint->fd);
                 free(endpoint);
                 return r;
         }
         endpoint->raw = icmp_socket_is_raw(endpoint->fd);
-        r = uv_poll_init(p->loop, &endpoint->poll, endpoint->fd);
-        if (r != 0) {
-                close(endpoint->fd);
-                free(endpoint);
-                return r;
-        }
         endpoint->poll.data = endpoint;
         uv_poll_start(&endpoint->poll, UV_READABLE, on_readable);
         *place = endpoint;

@@ -21,8 +21,7 @@ static bool is_private(const struct ip *ip)
         uint8_t bits;
 
         for (size_t i = 0; i < ARRAY_SIZE(networks); i++)
-                if (ip_parse_prefix(networks[i], &network, &bits) == 0 && network.family == ip->family &&
-                    ip_same_network(ip, &network, bits))
+                if (ip_parse_prefix(networks[i], &network, &bits) == 0 && ip_same_network(ip, &network, bits))
                         return true;
         return false;
 }

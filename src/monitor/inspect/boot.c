@@ -6,6 +6,7 @@
  * configuration in effect (`running`) and that of the `copy`. */
 #include "monitor/inspect/inspect.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -14,7 +15,6 @@
 
 #include <limits.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define ERROR_SIZE 512
@@ -40,7 +40,7 @@ static bool runs_as_unit(const json_t *boot)
  * show that, because `haven restart` adds the node's name to it. */
 static bool is_named_by_hostname(const json_t *boot)
 {
-        json_t *words = runs_as_unit(boot) ? unit_command_line("havend.service") : NULL;
+        json_auto_t *words = runs_as_unit(boot) ? unit_command_line("havend.service") : NULL;
         bool by_hostname = words;
 
         for (size_t i = 0; i < json_array_size(words); i++) {
@@ -48,7 +48,6 @@ static bool is_named_by_hostname(const json_t *boot)
                 by_hostname &= word && word[0] != '$' && !text_starts_with(word, "-n") &&
                                !text_starts_with(word, "--node");
         }
-        json_decref(words);
         return by_hostname;
 }
 
@@ -107,29 +106,15 @@ static void check_enabled(struct inspection *in, const json_t *boot, const char 
                                state, in->self);
 }
 
-/* Returns the contents of a file, or NULL. */
-static char *read_text(const char *path)
-{
-        struct stat st;
-        char *text = stat(path, &st) == 0 ? calloc(1, (size_t)st.st_size + 1) : NULL;
-
-        if (text && file_read(path, text, (size_t)st.st_size) != st.st_size) {
-                free(text);
-                return NULL;
-        }
-        return text;
-}
-
 /* haven-core reports a state directory that cannot be written. */
 static void update_copy(const json_t *boot)
 {
-        char *running = read_text(json_get_string(boot, "running"));
-        char *copy = read_text(json_get_string(boot, "copy"));
+        const char *copy = json_get_string(boot, "copy");
+        auto_free char *running = NULL;
+        ssize_t n = file_read_all(json_get_string(boot, "running"), SIZE_MAX, &running);
 
-        if (running && !(copy && strcmp(running, copy) == 0))
-                (void)file_replace(json_get_string(boot, "copy"), running, strlen(running), 0600);
-        free(running);
-        free(copy);
+        if (n >= 0 && !file_has_content(copy, running, (size_t)n))
+                (void)file_replace(copy, running, (size_t)n, 0600);
 }
 
 void inspect_boot(struct inspection *in)

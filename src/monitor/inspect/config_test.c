@@ -203,7 +203,7 @@ static const char *skip_log_prefix(const char *line)
 
 void inspect_test_configuration(struct inspection *in, const struct program *p)
 {
-        json_t *command = json_incref(json_object_get(p->settings, "test"));
+        json_auto_t *command = json_incref(json_object_get(p->settings, "test"));
         bool is_default = !command;
         char output[4096];
         struct child_run run = {.search_path = true,
@@ -215,10 +215,8 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
 
         if (is_default)
                 command = build_default_test(p);
-        if (!command || !find_identity(p)) {
-                json_decref(command);
+        if (!command || !find_identity(p))
                 return;
-        }
         const char *name = basename(word_at(command, 0));
         int error = run_test(p, command, &run);
         remove_empty_pid_file(p);
@@ -232,5 +230,4 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
         else if (run.status != 0 && !(is_default && is_inconclusive(in, p, skip_warnings(output))))
                 inspect_report(in, "service-test-failed", p, NULL, "the configuration test %s fails%s%s",
                                name, output[0] ? ": " : "", skip_log_prefix(skip_warnings(output)));
-        json_decref(command);
 }

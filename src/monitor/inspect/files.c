@@ -189,16 +189,11 @@ static void add_usual_paths(struct file_set *set, const char *unit)
 {
         static const char *const parents[] = {"/var/lib", "/var/log", "/var/cache"};
         int length = (int)strcspn(unit, "@.");
-        char path[PATH_MAX];
 
-        for (int is_file = 0; is_file <= 1; is_file++) {
-                text_format(path, sizeof(path), "/etc/%.*s%s", length, unit, is_file ? ".conf" : "");
-                add_path(set, path, 0);
-        }
-        for (size_t i = 0; i < ARRAY_SIZE(parents); i++) {
-                text_format(path, sizeof(path), "%s/%.*s", parents[i], length, unit);
-                program_add_path(set->program, path);
-        }
+        add_path(set, PATH_FORMAT("/etc/%.*s", length, unit), 0);
+        add_path(set, PATH_FORMAT("/etc/%.*s.conf", length, unit), 0);
+        for (size_t i = 0; i < ARRAY_SIZE(parents); i++)
+                program_add_path(set->program, PATH_FORMAT("%s/%.*s", parents[i], length, unit));
 }
 
 static void collect_files(struct file_set *set, const struct program *p)

@@ -79,7 +79,7 @@ static const char *find_overlapping_network(json_t *links, const char *network)
         json_object_foreach(links, other, unused)
         {
                 if (ip_parse_prefix(network, &ip, &bits) == 0 &&
-                    ip_parse_prefix(other, &other_ip, &other_bits) == 0 && ip.family == other_ip.family &&
+                    ip_parse_prefix(other, &other_ip, &other_bits) == 0 &&
                     ip_same_network(&ip, &other_ip, bits < other_bits ? bits : other_bits))
                         return other;
         }
@@ -297,8 +297,7 @@ static bool can_reach_gateway(const struct route_table *t, const json_t *gateway
         if (!json_is_string(gateway) || ip_parse(json_string_value(gateway), &ip) < 0)
                 return false;
         for (size_t i = 0; i < t->network_count; i++)
-                if (ip.family == t->network[i].ip.family &&
-                    ip_same_network(&ip, &t->network[i].ip, t->network[i].bits))
+                if (ip_same_network(&ip, &t->network[i].ip, t->network[i].bits))
                         return true;
         return false;
 }
@@ -335,7 +334,7 @@ static bool shares_gateway(const json_t *description, const char *gateway)
         json_object_foreach(links, text, unused)
         {
                 if (ip_parse(gateway, &ip) == 0 && ip_parse_prefix(text, &network, &bits) == 0 &&
-                    ip.family == network.family && ip_same_network(&ip, &network, bits))
+                    ip_same_network(&ip, &network, bits))
                         return true;
         }
         return false;

@@ -162,10 +162,8 @@ static int probe_port(const struct ip *to, uint16_t port, bool must_listen)
         char key[8];
 
         text_format(key, sizeof(key), "%u", port);
-        json_t *ports = json_pack("{s:b}", key, false);
-        int result = probe_ports(to, ports, must_listen) ? json_get_bool(ports, key) : -1;
-        json_decref(ports);
-        return result;
+        json_auto_t *ports = json_pack("{s:b}", key, false);
+        return probe_ports(to, ports, must_listen) ? json_get_bool(ports, key) : -1;
 }
 
 bool inspect_is_listening(const struct ip *ip, uint16_t port)

@@ -17,10 +17,10 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/libsystemd.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "percent.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <linux/ethtool.h>
@@ -119,21 +119,14 @@ static enum probe_exit_status probe_load_average(long long percent_max, long lon
         return used > (double)percent_max ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
-static const char *get_basename(const char *path)
-{
-        const char *slash = strrchr(path, '/');
-
-        return slash == NULL ? path : slash + 1;
-}
-
 /* Returns the state letter of a process from /proc/PID/stat. The letter follows the last ')', because the
  * process name may contain any character. */
-static char get_process_state(const char *pid)
+static char get_process_state(pid_t pid)
 {
         char text[512];
         const char *end;
 
-        if (file_read_head(PATH_FORMAT("/proc/%s/stat", pid), text, sizeof(text)) <= 0 ||
+        if (file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) <= 0 ||
             (end = strrchr(text, ')')) == NULL || end[1] != ' ')
                 return '?';
         return end[2];
@@ -141,42 +134,38 @@ static char get_process_state(const char *pid)
 
 /* Returns nonzero if the process is `program`. Compares the kernel's process name (which is truncated to 15
  * characters), and the program or script on the command line. */
-static int process_matches_program(const char *pid, const char *program)
+static int process_matches_program(pid_t pid, const char *program)
 {
         char text[4096];
-        ssize_t n = file_read_head(PATH_FORMAT("/proc/%s/comm", pid), text, sizeof(text));
+        ssize_t n = file_read_head(PATH_FORMAT("/proc/%d/comm", pid), text, sizeof(text));
 
         if (n > 0 && strcspn(text, "\n") < 15 && strlen(program) == strcspn(text, "\n") &&
             strncmp(text, program, strcspn(text, "\n")) == 0)
                 return 1;
-        n = file_read_head(PATH_FORMAT("/proc/%s/cmdline", pid), text, sizeof(text));
+        n = file_read_head(PATH_FORMAT("/proc/%d/cmdline", pid), text, sizeof(text));
         if (n <= 0)
                 return 0;
-        if (strcmp(get_basename(text), program) == 0 || strcmp(text, program) == 0)
+        if (strcmp(basename(text), program) == 0 || strcmp(text, program) == 0)
                 return 1;
         /* Also match command lines such as "python3 /usr/bin/service" and "nginx: master process ...". */
         const char *second = text + strlen(text) + 1;
         if (text_starts_with(text, program) && text[strlen(program)] == ':')
                 return 1;
         return second < text + n && second[0] == '/' &&
-               (strcmp(get_basename(second), program) == 0 || strcmp(second, program) == 0);
+               (strcmp(basename(second), program) == 0 || strcmp(second, program) == 0);
 }
 
 static enum probe_exit_status probe_process(const char *program, long long minimum)
 {
         auto_closedir DIR *all = opendir("/proc");
-        const struct dirent *entry;
-        char own[24];
         long long count = 0, dead = 0;
 
         if (all == NULL)
                 return report_path_error("/proc");
-        snprintf(own, sizeof(own), "%d", (int)getpid());
-        while ((entry = readdir(all)) != NULL) {
-                if (!isdigit((unsigned char)entry->d_name[0]) || strcmp(entry->d_name, own) == 0 ||
-                    !process_matches_program(entry->d_name, program))
+        for (pid_t pid; (pid = proc_next_pid(all));) {
+                if (pid == getpid() || !process_matches_program(pid, program))
                         continue;
-                char state = get_process_state(entry->d_name);
+                char state = get_process_state(pid);
                 if (state == 'Z' || state == 'X' || state == '?')
                         dead++;
                 else

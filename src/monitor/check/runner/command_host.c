@@ -7,6 +7,7 @@
 #include "base/child/sandbox.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/path.h"
 #include "base/system/privilege.h"
@@ -44,11 +45,9 @@ struct running_command {
         uint64_t key;
         pid_t pid; /* Also the ID of its session and process group. */
         int pidfd;
-        int socket; /* The status socket, or -1. */
-        uv_poll_t exit_poll;
-        uv_poll_t cancel_poll;
-        uv_timer_t grace_timer;
-        int handles; /* Open libuv handles. The struct is freed with the last one. */
+        int socket; /* The status socket. */
+        struct loop_watch *exit_watch, *cancel_watch;
+        struct loop_timer *grace_timer;
 };
 
 /* The user, arguments and environment of a program to run. Each list is NULL-terminated. */
@@ -190,29 +189,19 @@ static void reap_or_kill_orphans(uv_signal_t *handle, int signal)
 
 /* --- Running a command --- */
 
-static void on_handle_closed(uv_handle_t *handle)
+/* Leaves the status socket open. */
+static void free_running_command(struct running_command *r)
 {
-        struct running_command *r = handle->data;
-
-        if (--r->handles > 0)
-                return;
-        close(r->pidfd);
-        cleanup_close(&r->socket);
+        loop_watch_free(r->exit_watch);
+        loop_watch_free(r->cancel_watch);
+        loop_timer_free(r->grace_timer);
+        cleanup_close(&r->pidfd);
         free(r);
 }
 
-static void remove_running_command(struct running_command *r)
+static void on_command_exited(void *user, int events)
 {
-        LL_DELETE(host_state.runs, r);
-        host_state.count--;
-        uv_close((uv_handle_t *)&r->exit_poll, on_handle_closed);
-        uv_close((uv_handle_t *)&r->cancel_poll, on_handle_closed);
-        uv_close((uv_handle_t *)&r->grace_timer, on_handle_closed);
-}
-
-static void on_command_exited(uv_poll_t *handle, int status, int events)
-{
-        struct running_command *r = handle->data;
+        struct running_command *r = user;
         int wait_status = 0;
 
         /* Kill what is left of the command's process group. Do this before reaping the command, because the
@@ -220,15 +209,19 @@ static void on_command_exited(uv_poll_t *handle, int status, int events)
         kill(-r->pid, SIGKILL);
         if (waitpid(r->pid, &wait_status, WNOHANG) != r->pid)
                 return;
-        if (r->socket != -1)
-                send_status(r->socket, COMMAND_EXITED, wait_status);
-        remove_running_command(r);
+
+        int socket = r->socket;
+        send_status(socket, COMMAND_EXITED, wait_status);
+        LL_DELETE(host_state.runs, r);
+        host_state.count--;
+        free_running_command(r);
+        close(socket);
         reap_or_kill_orphans(NULL, 0);
 }
 
-static void on_grace_expired(uv_timer_t *timer)
+static void on_grace_expired(void *user)
 {
-        struct running_command *r = timer->data;
+        struct running_command *r = user;
 
         kill(-r->pid, SIGKILL);
         /* Also signal the child itself, which has no process group of its own until it has called
@@ -236,15 +229,15 @@ static void on_grace_expired(uv_timer_t *timer)
         kill(r->pid, SIGKILL);
 }
 
-static void on_command_canceled(uv_poll_t *handle, int status, int events)
+static void on_command_canceled(void *user, int events)
 {
-        struct running_command *r = handle->data;
+        struct running_command *r = user;
 
-        uv_poll_stop(handle);
+        loop_watch_set_events(r->cancel_watch, 0);
         if (kill(-r->pid, SIGTERM) == -1)
                 kill(r->pid, SIGTERM);
         kill(-r->pid, SIGCONT);
-        uv_timer_start(&r->grace_timer, on_grace_expired, SIGTERM_GRACE_MS, 0);
+        loop_timer_start(r->grace_timer, span_ms(SIGTERM_GRACE_MS), SPAN_ZERO);
 }
 
 /* Starts monitoring a child. Takes ownership of `socket` if it returns 0. */
@@ -255,23 +248,20 @@ static int monitor_child(pid_t pid, uint64_t key, int socket)
         if (r == NULL)
                 return -ENOMEM;
         r->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
-        if (r->pidfd == -1 || uv_poll_init(&host_state.loop, &r->exit_poll, r->pidfd) != 0) {
-                cleanup_close(&r->pidfd);
-                free(r);
+        if (r->pidfd != -1)
+                r->exit_watch = loop_watch_new(&host_state.loop, r->pidfd, UV_READABLE, on_command_exited, r);
+        r->cancel_watch = loop_watch_new(&host_state.loop, socket, UV_READABLE, on_command_canceled, r);
+        r->grace_timer = loop_timer_new(&host_state.loop, on_grace_expired, r);
+        if (r->exit_watch == NULL || r->cancel_watch == NULL || r->grace_timer == NULL) {
+                free_running_command(r);
                 return -EMFILE;
         }
-        uv_poll_init(&host_state.loop, &r->cancel_poll, socket);
-        uv_timer_init(&host_state.loop, &r->grace_timer);
-        r->handles = 3;
-        r->exit_poll.data = r->cancel_poll.data = r->grace_timer.data = r;
         r->key = key;
         r->pid = pid;
         r->socket = socket;
         r->next = host_state.runs;
         host_state.runs = r;
         host_state.count++;
-        uv_poll_start(&r->exit_poll, UV_READABLE, on_command_exited);
-        uv_poll_start(&r->cancel_poll, UV_READABLE, on_command_canceled);
         return 0;
 }
 

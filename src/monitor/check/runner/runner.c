@@ -314,10 +314,9 @@ static void runner_poll_writable(struct runner *r, bool wanted)
 
 /* --- Creation and destruction --- */
 
-/* Creates the runner, which stops the event loop when haven-core closes the socket. `object_dir` contains the
- * shared objects of the check types. Returns 0 or a negative errno. */
-static int runner_new(const struct probe_context *context, int fd, const char *object_dir,
-                      struct runner **ret_runner)
+/* Creates the runner, which stops the event loop when haven-core closes the socket. Returns 0 or a negative
+ * errno. */
+static int runner_new(const struct probe_context *context, int fd, struct runner **ret_runner)
 {
         uv_loop_t *loop = context->loop;
         struct runner *r = calloc(1, sizeof(*r));
@@ -332,7 +331,6 @@ static int runner_new(const struct probe_context *context, int fd, const char *o
         r->timer_ms = UINT64_MAX;
         r->first_pending_id = UINT32_MAX;
         r->unchanged_batch.type = PACKET_UNCHANGED;
-        text_copy(r->object_dir, sizeof(r->object_dir), object_dir);
         e = uv_poll_init(loop, &r->poll, fd);
         if (e != 0) {
                 free(r);
@@ -437,7 +435,7 @@ int main(int argc, char **argv)
         if (r == 0)
                 r = poller_new(&loop, &context.poller);
         if (r == 0)
-                r = runner_new(&context, CORE_SOCKET_FD, directory, &runner);
+                r = runner_new(&context, CORE_SOCKET_FD, &runner);
         if (r != 0) {
                 log_error("checker: initialization failed: %s", uv_strerror(r));
                 return 1;

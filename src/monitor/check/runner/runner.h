@@ -34,7 +34,6 @@ struct runner {
         uv_prepare_t prepare;
         instant now; /* Cached time of this iteration, or INSTANT_NEVER if not read yet. */
         struct probe_context context;
-        char object_dir[512];
         /* The loaded implementations of check types, in no particular order. A type can have two: one built
          * in, and one in a shared object. */
         struct probe_backend backend[2 * CHECK_TYPE_COUNT];

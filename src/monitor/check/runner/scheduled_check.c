@@ -214,14 +214,14 @@ static int ensure_probe_backend_loaded(struct scheduled_check *sc)
 
         if (sc->backend != NULL)
                 return 0;
-        e = probe_find_ops(&sc->check, sc->runner->object_dir, &ops);
+        e = probe_find_ops(&sc->check, sc->runner->context.directory, &ops);
         return e != 0 ? e : attach_backend(sc, ops);
 }
 
 static int switch_to_plugin_backend(struct scheduled_check *sc)
 {
         const struct probe_ops *ops;
-        int e = probe_find_plugin_ops(&sc->check, sc->runner->object_dir, &ops);
+        int e = probe_find_plugin_ops(&sc->check, sc->runner->context.directory, &ops);
 
         return e != 0 ? e : attach_backend(sc, ops);
 }
@@ -366,7 +366,7 @@ static int start_host_lookup(struct scheduled_check *sc)
         struct runner *r = sc->runner;
 
         if (r->resolver == NULL) {
-                int e = lookup_load_resolver(r->object_dir, &r->resolver);
+                int e = lookup_load_resolver(r->context.directory, &r->resolver);
                 if (e != 0)
                         return e;
         }

@@ -69,11 +69,16 @@ static struct ip unmap_ipv4_address(const struct ip *ip)
         return four;
 }
 
+static bool listener_serves_check(const struct trap_listener *listener, const struct config_check *c)
+{
+        return listener != NULL && listener->port == c->port && listener->source.family == c->source.family &&
+               (listener->source.family == 0 || ip_equal(&listener->source, &c->source));
+}
+
 static bool trap_matches_check(const struct trap *t, const struct ip *from,
                                const struct trap_listener *listener, const struct config_check *c)
 {
-        if (c->port != listener->port || (c->source.family != 0) != (listener->source.family != 0) ||
-            (c->source.family != 0 && !ip_equal(&c->source, &listener->source)))
+        if (!listener_serves_check(listener, c))
                 return false;
         if (c->ip.family != 0 && !ip_equal(&c->ip, from))
                 return false;
@@ -142,12 +147,6 @@ static int open_trap_socket(uint16_t port, const struct ip *source)
         if (bind(fd, (struct sockaddr *)&own, ip_to_sockaddr(at, port, &own)) == -1)
                 return -errno;
         return take_fd(&fd);
-}
-
-static bool listener_serves_check(const struct trap_listener *listener, const struct config_check *c)
-{
-        return listener != NULL && listener->port == c->port && listener->source.family == c->source.family &&
-               (listener->source.family == 0 || ip_equal(&listener->source, &c->source));
 }
 
 static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const struct config_check *c)

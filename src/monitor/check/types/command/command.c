@@ -489,24 +489,9 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         return 0;
 }
 
-static int create_shared_history(const struct probe_context *context, void **ret_shared)
-{
-        return command_history_new((struct command_history **)ret_shared);
-}
-
-static void free_shared_history(void *shared)
-{
-        command_history_free(shared);
-}
-
-static void remove_check_history(void *shared, const struct config_check *check)
-{
-        command_history_remove(shared, check);
-}
-
-const struct probe_ops probe_command = {.open = create_shared_history,
-                                        .close = free_shared_history,
+const struct probe_ops probe_command = {.open = command_history_new,
+                                        .close = command_history_free,
                                         .start = start_probe,
                                         .abort = abort_probe,
-                                        .remove_check = remove_check_history};
+                                        .remove_check = command_history_remove};
 const struct probe_ops probe_local = {.start = start_probe, .abort = abort_probe};

@@ -49,14 +49,16 @@ static void entry_free(void *entry)
         free(e);
 }
 
-int command_history_new(struct command_history **ret_history)
+int command_history_new(const struct probe_context *context, void **ret_shared)
 {
-        *ret_history = calloc(1, sizeof(**ret_history));
-        return *ret_history == NULL ? -ENOMEM : 0;
+        *ret_shared = calloc(1, sizeof(struct command_history));
+        return *ret_shared == NULL ? -ENOMEM : 0;
 }
 
-void command_history_free(struct command_history *history)
+void command_history_free(void *shared)
 {
+        struct command_history *history = shared;
+
         tdestroy(history->tree, entry_free);
         free(history);
 }
@@ -120,8 +122,9 @@ const char *command_history_env_var(const struct command_history *history, const
         return text;
 }
 
-void command_history_remove(struct command_history *history, const struct config_check *check)
+void command_history_remove(void *shared, const struct config_check *check)
 {
+        struct command_history *history = shared;
         struct history_entry *e = find_entry(history, check);
 
         if (e == NULL)

@@ -17,21 +17,14 @@ static void append_string(struct command_request_buffer *r, uint16_t *count, con
         (*count)++;
 }
 
-static const char *get_basename(const char *path)
-{
-        assert(path);
-        const char *slash = strrchr(path, '/');
-
-        return slash == NULL ? path : slash + 1;
-}
-
 /* Adds the environment variables that the monitoring daemon `mon` passes to its monitor scripts. The check's
  * own environment settings override them. */
 static void append_mon_environment(struct command_request_buffer *r, const struct config_check *c,
                                    const struct command_history *history)
 {
         const struct check_command *command = &c->command;
-        const char *program = get_basename(command->argv[0]);
+        assert(command->argv[0]);
+        const char *program = basename(command->argv[0]);
         char text[320];
 
         append_string(r, &r->header.env_count, "MON_STATEDIR=/var/lib/mon");

@@ -152,47 +152,35 @@ static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, vo
         return 0;
 }
 
-static int create_curl_loop(uv_loop_t *loop, struct probe_curl_loop **ret_loop)
+int probe_curl_open(const struct probe_context *context, void **ret_shared)
 {
         struct probe_curl_loop *c = calloc(1, sizeof(*c));
 
-        if (c == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
-                goto fail;
-        c->loop = loop;
-        c->multi = curl_multi_init();
-        if (c->multi == NULL)
-                goto fail;
-        uv_timer_init(loop, &c->timer);
+        if (c != NULL && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
+                c->multi = curl_multi_init();
+        if (c == NULL || c->multi == NULL) {
+                free(c);
+                return -ENOMEM;
+        }
+        c->loop = context->loop;
+        uv_timer_init(c->loop, &c->timer);
         c->timer.data = c;
         curl_multi_setopt(c->multi, CURLMOPT_SOCKETFUNCTION, on_curl_socket);
         curl_multi_setopt(c->multi, CURLMOPT_SOCKETDATA, c);
         curl_multi_setopt(c->multi, CURLMOPT_TIMERFUNCTION, on_curl_timer);
         curl_multi_setopt(c->multi, CURLMOPT_TIMERDATA, c);
-        *ret_loop = c;
+        *ret_shared = c;
         return 0;
-fail:
-        free(c);
-        return -ENOMEM;
-}
-
-static void free_curl_loop(struct probe_curl_loop *c)
-{
-        if (c == NULL)
-                return;
-        while (c->idle_count > 0)
-                curl_easy_cleanup(c->idle_handle[--c->idle_count]);
-        curl_multi_cleanup(c->multi);
-        uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
-}
-
-int probe_curl_open(const struct probe_context *context, void **ret_shared)
-{
-        return create_curl_loop(context->loop, (struct probe_curl_loop **)ret_shared);
 }
 
 void probe_curl_close(void *shared)
 {
-        free_curl_loop(shared);
+        struct probe_curl_loop *c = shared;
+
+        while (c->idle_count > 0)
+                curl_easy_cleanup(c->idle_handle[--c->idle_count]);
+        curl_multi_cleanup(c->multi);
+        uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
         /* Free the compiled regular expressions. This code is in a shared object, whose pattern cache is
          * separate from that of the main program. */
         pattern_clear_cache();

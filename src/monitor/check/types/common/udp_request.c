@@ -2,6 +2,7 @@
 #include "monitor/check/types/common/udp_request.h"
 
 #include "base/cleanup.h"
+#include "base/handle.h"
 #include "base/net/vrf.h"
 
 #include <assert.h>
@@ -16,29 +17,20 @@
 
 struct udp_request {
         uv_poll_t poll;
-        uv_timer_t timer;
-        int open_handle_count; /* The number of libuv handles not yet closed. The request is freed at 0. */
+        struct loop_timer *timer;
         int fd;
-        uint64_t retransmit_ms;
+        int64_t retransmit_ms;
         struct udp_request_setup setup;
         size_t n;
         uint8_t bytes[UDP_REQUEST_SIZE_MAX];
 };
 
-static void on_closed(uv_handle_t *handle)
-{
-        struct udp_request *request = handle->data;
-
-        if (--request->open_handle_count == 0)
-                free(request);
-}
-
 void udp_request_free(struct udp_request *request)
 {
         uv_poll_stop(&request->poll);
         close(request->fd);
-        uv_close((uv_handle_t *)&request->poll, on_closed);
-        uv_close((uv_handle_t *)&request->timer, on_closed);
+        loop_timer_free(request->timer);
+        uv_close((uv_handle_t *)&request->poll, loop_free_handle_data);
 }
 
 static void finish_request(struct udp_request *request, const struct probe_result *result)
@@ -69,16 +61,16 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 finish_request(request, &e);
 }
 
-static void on_send_timer(uv_timer_t *timer)
+static void on_send_timer(void *user)
 {
-        struct udp_request *request = timer->data;
+        struct udp_request *request = user;
 
         if (send(request->fd, request->bytes, request->n, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 &&
             errno != EAGAIN && errno != EINTR) {
                 finish_with_errno(request, errno);
                 return;
         }
-        uv_timer_start(timer, on_send_timer, request->retransmit_ms, 0);
+        loop_timer_start(request->timer, span_ms(request->retransmit_ms), SPAN_ZERO);
         request->retransmit_ms = 2 * request->retransmit_ms < RETRANSMIT_MAX_MS ? 2 * request->retransmit_ms
                                                                                 : RETRANSMIT_MAX_MS;
 }
@@ -92,7 +84,7 @@ void udp_request_send(struct udp_request *request, const void *bytes, size_t n)
         uv_poll_start(&request->poll, UV_READABLE, on_readable);
         /* Send from a timer instead of directly, so that a send error cannot call `on_done` before this
          * function has returned. */
-        uv_timer_start(&request->timer, on_send_timer, 0, 0);
+        loop_timer_start(request->timer, SPAN_ZERO, SPAN_ZERO);
 }
 
 int udp_request_local_address(const struct udp_request *request, struct ip *ret_ip, uint16_t *ret_port)
@@ -131,16 +123,16 @@ int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, stru
         if (request == NULL)
                 return -ENOMEM;
         request->setup = *setup;
-        request->fd = open_connected_socket(setup->check);
+        request->timer = loop_timer_new(loop, on_send_timer, request);
+        request->fd = request->timer == NULL ? -ENOMEM : open_connected_socket(setup->check);
         r = request->fd < 0 ? request->fd : uv_poll_init(loop, &request->poll, request->fd);
         if (r != 0) {
+                loop_timer_free(request->timer);
                 cleanup_close(&request->fd);
                 free(request);
                 return r;
         }
-        uv_timer_init(loop, &request->timer);
-        request->open_handle_count = 2;
-        request->poll.data = request->timer.data = request;
+        request->poll.data = request;
         *ret_request = request;
         return 0;
 }
