@@ -52,6 +52,18 @@ bool icmp_socket_is_raw(int fd)
         return getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 && type == SOCK_RAW;
 }
 
+bool icmp_parse_echo_reply(int family, bool raw, const uint8_t *bytes, size_t n, void *ret_echo, size_t size)
+{
+        /* A raw IPv4 socket includes the IP header, whose length is given in 32-bit words (RFC 791). */
+        size_t skip = raw && family == AF_INET && n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
+
+        if (n < skip + size)
+                return false;
+        memcpy(ret_echo, bytes + skip, size);
+        uint8_t type = bytes[skip], code = bytes[skip + 1];
+        return type == (family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY) && code == 0;
+}
+
 uint16_t icmp_checksum(const void *message, size_t n)
 {
         uint32_t sum = 0;

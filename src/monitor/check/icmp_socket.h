@@ -15,3 +15,6 @@ bool icmp_socket_is_raw(int fd);
 /* Returns the checksum (RFC 1071) of an ICMPv4 message whose checksum field is 0. The result is correct in
  * either byte order (RFC 1071, section 2 (B)), and trailing zeros do not affect it. `n` must be even. */
 uint16_t icmp_checksum(const void *message, size_t n);
+/* Copies the first `size` bytes of the ICMP message in a received packet. Returns false if the message is
+ * shorter, or is not an echo reply. */
+bool icmp_parse_echo_reply(int family, bool raw, const uint8_t *bytes, size_t n, void *ret_echo, size_t size);

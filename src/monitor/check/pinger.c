@@ -198,22 +198,6 @@ static void handle_echo_reply(struct pinger *p, const struct echo_message *echo,
         }
 }
 
-/* Extracts the echo reply from a packet. Returns false if the packet is not one. */
-static bool parse_echo_reply(const struct ping_socket *endpoint, const uint8_t *bytes, size_t n,
-                             struct echo_message *ret_echo)
-{
-        size_t skip = 0;
-        uint8_t wanted = endpoint->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
-
-        if (endpoint->raw && endpoint->family == AF_INET)
-                /* IPv4 header length in 32-bit words (RFC 791). */
-                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
-        if (n < skip + sizeof(*ret_echo))
-                return false;
-        memcpy(ret_echo, bytes + skip, sizeof(*ret_echo));
-        return ret_echo->type == wanted && ret_echo->code == 0;
-}
-
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         struct ping_socket *endpoint = poll->data; /* Stays valid during this call, even if it is closed. */
@@ -237,7 +221,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                         continue;
                 }
                 ip_from_sockaddr((struct sockaddr *)&from, &ip);
-                if (parse_echo_reply(endpoint, bytes, (size_t)n, &echo))
+                if (icmp_parse_echo_reply(endpoint->family, endpoint->raw, bytes, (size_t)n, &echo,
+                                          sizeof(echo)))
                         handle_echo_reply(p, &echo, &ip, endpoint->raw);
         }
 }

@@ -362,22 +362,6 @@ static void handle_echo_reply(struct icmp_shared *icmp, const struct echo_messag
         finish_probe(p, &e);
 }
 
-/* Extracts the echo reply from a packet. Returns false if the packet is not one. */
-static bool parse_echo_reply(const struct echo_socket *endpoint, const uint8_t *bytes, size_t n,
-                             struct echo_message *ret_echo)
-{
-        uint8_t wanted = endpoint->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
-        size_t skip = 0;
-
-        if (endpoint->raw && endpoint->family == AF_INET)
-                /* IPv4 header length in 32-bit words (RFC 791). */
-                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
-        if (n < skip + sizeof(*ret_echo))
-                return false;
-        memcpy(ret_echo, bytes + skip, sizeof(*ret_echo));
-        return ret_echo->type == wanted && ret_echo->code == 0;
-}
-
 /* Receives one batch of replies. Returns false if there are no more. */
 static bool receive_batch(struct echo_socket *endpoint)
 {
@@ -405,7 +389,8 @@ static bool receive_batch(struct echo_socket *endpoint)
         now = instant_now();
         for (int i = 0; i < count; i++) {
                 ip_from_sockaddr((struct sockaddr *)&from[i], &ip);
-                if (parse_echo_reply(endpoint, bytes[i], header[i].msg_len, &echo))
+                if (icmp_parse_echo_reply(endpoint->family, endpoint->raw, bytes[i], header[i].msg_len, &echo,
+                                          sizeof(echo)))
                         handle_echo_reply(endpoint->icmp, &echo, &ip, now);
         }
         return count == BATCH_SIZE;

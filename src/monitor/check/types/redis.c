@@ -42,20 +42,14 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
-        int r;
 
         if (p == NULL)
                 return -ENOMEM;
         p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->login = &check->login;
         p->answer.awaiting_auth = check->login.password != NULL;
-        r = tcp_request_connect(&p->connection, &check->ip, check->port, &check->source, on_ready);
-        if (r != 0) {
-                free(p);
-                return r;
-        }
-        *ret_probe = p;
-        return 0;
+        int fd = probe_connect(&check->ip, check->port, &check->source);
+        return tcp_request_start(&p->connection, fd, on_ready, ret_probe);
 }
 
 /* Returns true if this implementation can run the check, which requires that the check does not use TLS.

@@ -2,6 +2,7 @@
  * string and matches the response. */
 #include "monitor/check/probe.h"
 #include "monitor/check/types/common/pattern_cache.h"
+#include "monitor/check/types/common/tcp_request.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -14,51 +15,32 @@
 #define SEND_STRING_SIZE_MAX 512 /* Maximum size of the data that a check sends. */
 
 struct probe {
-        struct polled_socket polled;
-        struct poller *poller;
+        struct tcp_request connection;
         const struct config_check *check;
-        bool connected;
-        char *response; /* The bytes received so far, or NULL if the check has no `expect`. */
         size_t response_size;
-        probe_done_fn *on_done;
-        void *user;
+        char response[]; /* The bytes received so far. Allocated only if the check has `expect`. */
 };
-
-static void probe_free(struct probe *probe)
-{
-        poller_close_socket(probe->poller, &probe->polled);
-        free(probe->response);
-        free(probe);
-}
-
-static bool is_probe_connecting(const struct probe *probe)
-{
-        return !probe->connected;
-}
 
 static void abort_probe(struct probe *probe, struct probe_result *ret_result)
 {
-        ret_result->reason = probe->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
-        if (probe->response_size > 0) {
-                ret_result->reason = REASON_MISMATCH;
-                probe->response[probe->response_size] = '\0';
+        bool has_response = probe->response_size > 0;
+
+        if (has_response)
                 probe_set_message(ret_result, "received '%.*s'",
                                   probe_utf8_prefix_length(probe->response, 100), probe->response);
-        }
-        probe_free(probe);
+        tcp_request_abort(probe, ret_result);
+        if (has_response)
+                ret_result->reason = REASON_MISMATCH;
 }
 
 static void finish_probe(struct probe *probe, enum probe_reason reason, int detail)
 {
         struct probe_result result = {.reason = reason, .detail = detail};
-        probe_done_fn *on_done = probe->on_done;
-        void *user = probe->user;
 
         if (reason == REASON_MISMATCH)
                 probe_set_message(&result, "received '%.*s'", probe_utf8_prefix_length(probe->response, 100),
                                   probe->response);
-        probe_free(probe);
-        on_done(user, &result);
+        tcp_request_finish(&probe->connection, &result);
 }
 
 /* Returns true if the socket is connected to itself. If nothing listens on a local port in the ephemeral
@@ -70,7 +52,7 @@ static bool is_connected_to_itself(const struct probe *probe)
         struct ip ip;
         socklen_t size = sizeof(own);
 
-        if (getsockname(probe->polled.fd, (struct sockaddr *)&own, &size) == -1)
+        if (getsockname(probe->connection.polled.fd, (struct sockaddr *)&own, &size) == -1)
                 return false;
         return ip_from_sockaddr((struct sockaddr *)&own, &ip) == probe->check->port &&
                ip_equal(&ip, &probe->check->ip);
@@ -135,7 +117,7 @@ static void read_response(struct probe *probe)
         ssize_t n;
 
         do {
-                n = recv(probe->polled.fd, probe->response + probe->response_size,
+                n = recv(probe->connection.polled.fd, probe->response + probe->response_size,
                          RESPONSE_SIZE_MAX - probe->response_size, MSG_DONTWAIT);
                 if (n == -1 && errno != EAGAIN)
                         finish_probe(probe, reason_from_errno(errno, true), errno);
@@ -152,14 +134,14 @@ static bool handle_connect_result(struct probe *probe, uint32_t events)
         socklen_t size = sizeof(error);
 
         if ((events & EPOLLERR) != 0 &&
-            getsockopt(probe->polled.fd, SOL_SOCKET, SO_ERROR, &error, &size) == -1)
+            getsockopt(probe->connection.polled.fd, SOL_SOCKET, SO_ERROR, &error, &size) == -1)
                 error = errno;
-        probe->connected = error == 0;
+        probe->connection.connected = error == 0;
         if (error != 0)
                 finish_probe(probe, reason_from_errno(error, false), error);
         else if (probe->check->socket == NULL && is_connected_to_itself(probe))
                 finish_probe(probe, REASON_REFUSED, 0);
-        else if (text != NULL && send(probe->polled.fd, bytes, unescape_send_string(text, bytes),
+        else if (text != NULL && send(probe->connection.polled.fd, bytes, unescape_send_string(text, bytes),
                                       MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
                 /* The string fits into a new socket's buffer, so EAGAIN cannot occur, and any error ends the
                  * probe. */
@@ -173,41 +155,28 @@ static bool handle_connect_result(struct probe *probe, uint32_t events)
 
 static void on_ready(struct polled_socket *polled, uint32_t events)
 {
-        /* The cast is valid because `polled` is the first member of struct probe. */
+        /* The cast is valid because `polled` is at the start of struct probe. */
         struct probe *probe = (struct probe *)polled;
 
-        if ((probe->connected || handle_connect_result(probe, events)) && (events & ~(uint32_t)EPOLLOUT) != 0)
+        if ((probe->connection.connected || handle_connect_result(probe, events)) &&
+            (events & ~(uint32_t)EPOLLOUT) != 0)
                 read_response(probe);
 }
 
 static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        struct probe *probe = calloc(1, sizeof(*probe));
-        int fd = -ENOMEM, r;
+        struct probe *probe =
+                calloc(1, sizeof(*probe) + (check->tcp.expect != NULL ? RESPONSE_SIZE_MAX + 1 : 0));
 
         if (probe == NULL)
                 return -ENOMEM;
-        probe->poller = context->poller;
+        probe->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         probe->check = check;
-        probe->on_done = on_done;
-        probe->user = user;
-        if (check->tcp.expect != NULL)
-                probe->response = malloc(RESPONSE_SIZE_MAX + 1);
-        if (check->tcp.expect == NULL || probe->response != NULL)
-                fd = check->socket != NULL ? probe_connect_unix(check->socket)
-                                           : probe_connect(&check->ip, check->port, &check->source);
-        r = fd < 0 ? fd : poller_add(context->poller, &probe->polled, fd, on_ready);
-        if (r != 0) {
-                if (fd >= 0)
-                        close(fd);
-                free(probe->response);
-                free(probe);
-                return r;
-        }
-        *ret_probe = probe;
-        return 0;
+        int fd = check->socket != NULL ? probe_connect_unix(check->socket)
+                                       : probe_connect(&check->ip, check->port, &check->source);
+        return tcp_request_start(&probe->connection, fd, on_ready, ret_probe);
 }
 
 const struct probe_ops probe_tcp = {
-        .start = start_probe, .abort = abort_probe, .is_connecting = is_probe_connecting};
+        .start = start_probe, .abort = abort_probe, .is_connecting = tcp_request_is_connecting};

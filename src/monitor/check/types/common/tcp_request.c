@@ -1,20 +1,25 @@
 /* Connects, sends one request and reads the response for the simple TCP check types in haven-checker. */
 #include "monitor/check/types/common/tcp_request.h"
 
+#include "base/cleanup.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-int tcp_request_connect(struct tcp_request *request, const struct ip *ip, uint16_t port,
-                        const struct ip *source, poller_ready_fn *on_ready)
+int tcp_request_start(struct tcp_request *request, int fd, poller_ready_fn *on_ready,
+                      struct probe **ret_probe)
 {
-        int fd = probe_connect(ip, port, source);
         int r = fd < 0 ? fd : poller_add(request->poller, &request->polled, fd, on_ready);
 
-        if (r != 0 && fd >= 0)
-                close(fd);
-        return r;
+        if (r != 0) {
+                cleanup_close(&fd);
+                free(request);
+                return r;
+        }
+        *ret_probe = (struct probe *)request;
+        return 0;
 }
 
 bool tcp_request_send(struct tcp_request *request, const void *question, size_t n)

@@ -13,10 +13,10 @@ struct tcp_request {
         void *user;
 };
 
-/* Starts connecting. The caller must have set `poller`, `on_done` and `user`. Returns 0 or a negative errno.
- * On error, the caller still owns the probe. */
-int tcp_request_connect(struct tcp_request *request, const struct ip *ip, uint16_t port,
-                        const struct ip *source, poller_ready_fn *on_ready);
+/* Polls `fd`, the result of probe_connect() or probe_connect_unix(), and takes ownership of it. The caller has set
+ * `poller`, `on_done` and `user`. Returns 0, or frees the enclosing probe and returns a negative errno. */
+int tcp_request_start(struct tcp_request *request, int fd, poller_ready_fn *on_ready,
+                      struct probe **ret_probe);
 /* Sends the request. Call this from the first call of `on_ready`. The request must be small enough to fit
  * into the buffer of a new socket. Returns false if the connection has failed; the probe has then been ended
  * and freed. */

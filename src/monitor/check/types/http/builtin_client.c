@@ -221,7 +221,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
-        int r = -EINVAL;
+        int fd = -EINVAL;
 
         if (p == NULL)
                 return -ENOMEM;
@@ -229,14 +229,9 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         p->check = &check->http;
         http_response_init(&p->response, check->http.method == METHOD_HEAD);
         if (http_url_parse(check->http.url, &p->url))
-                r = tcp_request_connect(&p->connection, check->ip.family != 0 ? &check->ip : &p->url.ip,
-                                        p->url.port, &check->source, on_ready);
-        if (r != 0) {
-                free(p);
-                return r;
-        }
-        *ret_probe = p;
-        return 0;
+                fd = probe_connect(check->ip.family != 0 ? &check->ip : &p->url.ip, p->url.port,
+                                   &check->source);
+        return tcp_request_start(&p->connection, fd, on_ready, ret_probe);
 }
 
 static void abort_probe(struct probe *p, struct probe_result *ret_result)
