@@ -1,6 +1,6 @@
 helpers += {'haven-core': {
   'sources': [revision_h, files('core.c', 'dispatch.c', 'event_log.c', 'file_saver.c', 'lookup.c', 'loop_latency.c', 'state.c',
-                                'web_server.c', 'config/admin.c', 'config/arbiter_change.c', 'config/confirm.c',
+                                'web_server.c', 'config/admin.c', 'config/confirm.c',
                                 'config/loader.c', 'config/reload.c', 'config/saved_config.c',
                                 'config/settings.c', 'control/command.c',
                                 'control/control_socket.c', 'control/database.c', 'control/detach.c', 'control/drill.c',

@@ -1,7 +1,6 @@
 /* Listens on the TCP port of `haven apply` on request, and starts haven-admin to serve connections and to
  * distribute configuration versions. */
 #include "daemon/core/config/admin.h"
-#include "daemon/core/config/arbiter_change.h"
 
 #include "base/child/child.h"
 #include "base/cleanup.h"
@@ -319,12 +318,25 @@ void core_admin_log_reload(struct core *core, const char *changes)
         core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0, whole);
 }
 
+/* Asks the cluster to record its present arbiter. Replies with an error until this node has saved the record. */
+static void record_arbiter(struct core *core, struct api_reply *reply)
+{
+        bool recorded = cluster_record_arbiter(core->cluster, instant_now());
+
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_TIME});
+        api_reply_send(
+                reply, recorded ? 0 : -EAGAIN,
+                recorded
+                        ? ""
+                        : "the cluster leader has not prepared the change of the arbiter; see 'haven status'");
+}
+
 void core_admin_handle_request(struct core *core, const struct request *r, struct api_reply *reply)
 {
         if (strcmp(r->operation, "check") == 0) {
                 core_reload_dry_run(core, r->duration, reply);
         } else if (strcmp(r->operation, "record-arbiter") == 0) {
-                core_record_arbiter(core, reply);
+                record_arbiter(core, reply);
         } else if (strcmp(r->operation, "listen") == 0) {
                 memset(admin.asks, LISTEN_REQUEST_REPEATS, sizeof(admin.asks));
                 core_admin_open_port(core);

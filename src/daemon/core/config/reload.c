@@ -7,7 +7,6 @@
 #include "config/node_overrides.h"
 #include "config/output/diff.h"
 #include "daemon/core/config/admin.h"
-#include "daemon/core/config/arbiter_change.h"
 #include "daemon/core/config/loader.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/core.h"
@@ -208,6 +207,52 @@ static bool are_resource_changes_allowed(const struct core *core, const struct c
         return false;
 }
 
+static bool is_arbiter_change(const struct core *core, const struct config *fresh)
+{
+        return core->config->arbiter_digest != fresh->arbiter_digest;
+}
+
+/* No arbiter votes during the change, so the nodes that stay must be online and form a majority. */
+static bool are_enough_nodes_online(const struct core *core, const struct config *fresh, FILE *to)
+{
+        unsigned voters = 0, staying = 0;
+
+        for (uint8_t i = 0; i < core->settings->node_count; i++) {
+                const char *name = core->config->node[i].name;
+                bool stays = config_find_node(fresh, name) >= 0;
+                if (stays && core_is_offline(core, i, instant_now())) {
+                        fprintf(to, "cannot change the arbiter while node %s is offline\n", name);
+                        return false;
+                }
+                voters += cluster_is_voter(core->cluster, i);
+                staying += stays && cluster_is_voter(core->cluster, i);
+        }
+        if (2 * staying <= voters)
+                fputs("cannot change the arbiter and remove half of the nodes at once; make one change at a time\n",
+                      to);
+        return 2 * staying > voters;
+}
+
+/* Returns whether the arbiter stays, or may change now (cluster/arbiter/arbiter.c). Prints the reason if not.
+ * `dry_run` is set for the test that precedes `haven apply`. */
+static bool arbiter_allows_reload(const struct core *core, const struct config *fresh, bool dry_run, FILE *to)
+{
+        if (!is_arbiter_change(core, fresh))
+                return true;
+        if (dry_run && !cluster_can_record_arbiter(core->cluster)) {
+                fputs("cannot change the arbiter while a node runs an earlier release; upgrade all nodes first\n",
+                      to);
+                return false;
+        }
+        if (dry_run)
+                return are_enough_nodes_online(core, fresh, to);
+        if (cluster_document(core->cluster)->arbiter.state != DOCUMENT_ARBITER_UNRECORDED)
+                return true;
+        fputs("the arbiter cannot be changed on one node at a time; run 'haven apply', which changes it on all nodes\n",
+              to);
+        return false;
+}
+
 static struct config *reject_config(struct cluster_settings *settings, const char *why, FILE *to)
 {
         if (to)
@@ -305,7 +350,7 @@ static bool arbiter_allows_node_change(struct core *core, const struct config *f
                         "nodes cannot be changed by a reload while 'arbiter fence' is configured; stop havend on all nodes, install the new file, and start havend again\n");
                 return false;
         }
-        if (fresh->arbiter.type != ARBITER_DISK || core_is_arbiter_change(core, fresh) ||
+        if (fresh->arbiter.type != ARBITER_DISK || is_arbiter_change(core, fresh) ||
             (core->disk && disk_arbiter_slot_count(core->disk) >= needed))
                 return true;
         if (!core->disk || disk_arbiter_slot_count(core->disk) == 0)
@@ -590,7 +635,7 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
         if (!config_can_reload(core->config, fresh->config, on_config_error, r->to) ||
             !new_config_keeps_running_groups(core, fresh->config, r->to) ||
             !has_mirror_directories(core, fresh, r->to) ||
-            !core_arbiter_allows_reload(core, fresh->config, r->dry_run, r->to) ||
+            !arbiter_allows_reload(core, fresh->config, r->dry_run, r->to) ||
             !new_config_keeps_database_names(core, fresh->config, r->to) ||
             !core_locks_allow_reload(core, fresh->config, r->to) ||
             !are_resource_changes_allowed(core, fresh->config, r->to) ||
@@ -606,7 +651,7 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
         }
         if (core_renumber_nodes(core, fresh->config) < 0)
                 return NULL;
-        if (!same_links || core_is_arbiter_change(core, fresh->config))
+        if (!same_links || is_arbiter_change(core, fresh->config))
                 return apply_by_restart(core, fresh->config, confirm, r);
         bool wrong, differs = config_diff(core->config, fresh->config, r->to) != 0;
         differs |= core_diff_ldirectord_files(core, fresh, r->to, &wrong);
@@ -699,7 +744,7 @@ static void complete_dry_run(struct core *core, struct reload_request *request, 
         if (possible)
                 api_reply_object(request->reply, "check",
                                  json_pack("{s:s, s:b, s:o}", "difference", text, "changes_arbiter",
-                                           core_is_arbiter_change(core, fresh->config), "resources",
+                                           is_arbiter_change(core, fresh->config), "resources",
                                            core_admin_changed_resources(core->config, fresh->config)));
         else
                 api_reply_send(request->reply, -EINVAL, text);
