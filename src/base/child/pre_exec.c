@@ -2,7 +2,6 @@
 #include "base/child/pre_exec.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -10,11 +9,10 @@
 
 void pre_exec_reset_process(bool signals_blocked)
 {
-        struct sched_param ordinary = {0};
         sigset_t none;
 
         setsid();
-        sched_setscheduler(0, SCHED_OTHER, &ordinary);
+        pre_exec_reset_scheduling();
         setpriority(PRIO_PROCESS, 0, 0);
         for (int s = 1; s < NSIG; s++)
                 signal(s, SIG_DFL);

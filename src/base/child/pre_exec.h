@@ -6,8 +6,20 @@
  * lock, and the child might share the parent's memory. */
 #pragma once
 
+#include <sched.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/prctl.h>
+
+#define DEFAULT_TIMER_SLACK_NS 50000UL
+
+/* Selects the normal scheduling class. The child of a real-time process also inherits a timer slack of zero as
+ * its default, which keeps the kernel from combining its wakeups. */
+static inline void pre_exec_reset_scheduling(void)
+{
+        sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){0});
+        prctl(PR_SET_TIMERSLACK, DEFAULT_TIMER_SLACK_NS);
+}
 
 /* Starts a new session, and resets the scheduling class, the nice value and the signal handlers. Also
  * unblocks all signals, unless `signals_blocked` is true. */

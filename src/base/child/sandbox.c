@@ -1,6 +1,8 @@
 /* Switches a helper process to an unprivileged user and drops its capabilities. */
 #include "base/child/sandbox.h"
 
+#include "base/child/pre_exec.h"
+
 #include <errno.h>
 #include <grp.h>
 #include <linux/capability.h>
@@ -87,10 +89,9 @@ void sandbox_set_limits(void)
 
 static int drop_privileges(unsigned long left)
 {
-        struct sched_param ordinary = {.sched_priority = 0};
         int r;
 
-        sched_setscheduler(0, SCHED_OTHER, &ordinary);
+        pre_exec_reset_scheduling();
         sandbox_set_limits();
         if (geteuid() == 0 || getuid() == 0) {
                 r = drop_root(left);

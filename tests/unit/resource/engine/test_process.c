@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -318,7 +319,7 @@ static void process_inherits_no_settings_of_the_core(void **state)
                 "cd " /* the directory is checked by pwd */ ". && { pwd; id -un; id -gn; echo $HAVEN_GROUP "
                 "$HAVEN_RESOURCE "
                 "$HAVEN_NODE $HAVEN_CLUSTER $HAVEN_EPOCH $WORD; ls /proc/self/fd | wc -l; nice; "
-                "grep SigIgn /proc/self/status; cat /proc/self/oom_score_adj; } > report.new 2>&1; "
+                "grep SigIgn /proc/self/status; cat /proc/self/oom_score_adj /proc/self/timerslack_ns; } > report.new 2>&1; "
                 "mv report.new report; exec sleep 1000");
         strcpy(r->process.user, "nobody");
         r->process.environment = (char *[]){"WORD=own", NULL};
@@ -328,6 +329,7 @@ static void process_inherits_no_settings_of_the_core(void **state)
         assert_int_equal(system(command), 0);
         signal(SIGUSR1, SIG_IGN);
         assert_int_not_equal(nice(-3), -1);
+        assert_int_equal(prctl(PR_SET_TIMERSLACK, 1UL), 0);
         stage_open(&s);
         engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, is_reporting);
@@ -336,7 +338,8 @@ static void process_inherits_no_settings_of_the_core(void **state)
         char expected[512];
         /* 0, 1, 2, and the one with which ls reads the directory */
         snprintf(expected, sizeof(expected),
-                 "%s, nobody, nogroup, g p alpha test 3.7 own, 4, 0, SigIgn:\t%016llx, 0", s.directory, kept);
+                 "%s, nobody, nogroup, g p alpha test 3.7 own, 4, 0, SigIgn:\t%016llx, 0, 50000", s.directory,
+                 kept);
         assert_string_equal(stage_read(&s, "report"), expected);
         assert_int_not_equal(nice(3), -1);
         signal(SIGUSR1, SIG_DFL);
