@@ -41,9 +41,9 @@ static int move_directory_entries(const char *from, const char *to)
                 if (rename(PATH_FORMAT("%s/%s", from, e->d_name), PATH_FORMAT("%s/%s", to, e->d_name)) == -1)
                         r = -errno;
         }
-        (void)file_sync(to);
-        (void)file_sync(from);
-        return r;
+        if (r == 0)
+                r = file_sync(to);
+        return r == 0 ? file_sync(from) : r;
 }
 
 /* Replaces the data with the received copy, starting at the stage that the file DATA/.haven/replace records.

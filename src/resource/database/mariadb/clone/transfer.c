@@ -301,7 +301,9 @@ static void remove_old_data(const char *data)
         if (unlink(path) == -1 && errno != ENOENT)
                 exit_with_error("cannot delete %s: %s", path, data_error_text(errno));
         text_format(path, sizeof(path), "%s/" PRIVATE_DIR, data);
-        (void)file_sync(path);
+        int error = file_sync(path);
+        if (error != 0)
+                exit_with_error("cannot sync %s: %s", path, data_error_text(-error));
         for (const struct dirent *e; (e = directory_next(dir));) {
                 if (strcmp(e->d_name, PRIVATE_DIR) == 0 || strcmp(e->d_name, "lost+found") == 0)
                         continue;
