@@ -15,10 +15,10 @@
 
 /* Commits begin to wait for a replica that is becoming synchronous only when it lags by less than this many
  * bytes. */
-#define ROLE_CHECK_INTERVAL_MS  20000
 #define SYNC_JOIN_LAG_MAX_BYTES (16 * 1024 * 1024)
 #define PROMOTION_WAIT_MS       900 /* Time to wait for a promotion within one loop iteration. */
 #define WAKEUP_INTERVAL_MS      20
+#define ROLE_CHECK_INTERVAL_MS  20000
 #define HOUSEKEEPING_DELAY_MS   500 /* Delay of nonurgent work after a promotion. */
 
 /* Creates an empty database with initdb. Used when no node has data. */
