@@ -25,11 +25,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 /* Replaces an invalid configuration file with the last configuration that was in effect. A missing file is not
  * replaced, because an operator may have removed it to retire the node. */
 static struct config *load_last_config(const struct daemon_options *o, bool *ret_good)
@@ -41,7 +36,7 @@ static struct config *load_last_config(const struct daemon_options *o, bool *ret
         if ((path_join(o->run_dir, PATH_RUNNING_CONFIG, path) < 0 || access(path, F_OK) == -1) &&
             (path_join(o->state_dir, PATH_LAST_CONFIG, path) < 0 || access(path, F_OK) == -1))
                 return NULL;
-        struct config *last = config_load_lenient(path, on_config_error, NULL, ret_good);
+        struct config *last = config_load_lenient(path, config_error_to_stderr, NULL, ret_good);
         if (!last)
                 return NULL;
         fprintf(stderr, "%s is invalid; starting with the last configuration that was in effect, %s\n",
@@ -54,7 +49,7 @@ static int read_config(struct core *core)
 {
         bool good;
 
-        core->config = config_load_lenient(core->options.config, on_config_error, NULL, &good);
+        core->config = config_load_lenient(core->options.config, config_error_to_stderr, NULL, &good);
         if (!core->config)
                 core->config = load_last_config(&core->options, &good);
         if (!core->config)

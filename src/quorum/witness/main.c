@@ -76,11 +76,6 @@ static int parse_options(int argc, char **argv, struct witness_process *p)
         return error;
 }
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 static int add_served_cluster(struct witness_process *p, const struct witness_cluster_config *from)
 {
         struct served_cluster *s = &p->served[p->served_count];
@@ -197,7 +192,8 @@ static int open_control_socket(struct witness_process *p)
 
 static int start_witness(struct witness_process *p)
 {
-        if (sodium_init() == -1 || witness_config_load(p->config_path, &p->config, on_config_error, NULL) < 0)
+        if (sodium_init() == -1 ||
+            witness_config_load(p->config_path, &p->config, config_error_to_stderr, NULL) < 0)
                 return HAVEND_EXIT_CONFIG;
         p->served = calloc(p->config.cluster_count, sizeof(*p->served));
         if (!p->served)

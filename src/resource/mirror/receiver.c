@@ -436,11 +436,6 @@ static void supervise_children(const sigset_t *waiting)
                 stop_child(&self.children[i]);
 }
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(stderr, file, line, text);
-}
-
 static int mark_as_new_disk(const char *path)
 {
         int error = mirror_set_command_xattr(path, "new");
@@ -478,7 +473,7 @@ int receiver_main(int argc, char **argv)
                         argv[optind]);
                 return 2;
         }
-        if (receiver_config_read(self.config, &self.file, on_config_error, NULL) < 0)
+        if (receiver_config_read(self.config, &self.file, config_error_to_stderr, NULL) < 0)
                 return 2;
         if (directory_create(self.state_dir, 0700) < 0) {
                 log_error(
