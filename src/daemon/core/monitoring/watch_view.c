@@ -188,13 +188,14 @@ json_t *core_watch_to_json(void *user)
         struct core *core = user;
         const struct monitoring *mon = core->monitoring;
         struct watch_time time = monitoring_now();
-        json_t *report = json_object(), *watched = json_array(), *alerts = json_object();
+        json_t *report = json_object();
         struct alert_queue_status queue;
         int uncheckable[WATCHES_MAX];
 
         json_object_set_new(report, "own", core_health_to_json(core));
         if (!mon)
                 return report;
+        json_t *watched = json_array(), *alerts = json_object();
         count_uncheckable_services(mon, uncheckable);
         for (size_t i = 0; i < watches_target_count(mon->watches); i++)
                 json_array_append_new(watched, service_to_json(mon, watches_get_target(mon->watches, i),

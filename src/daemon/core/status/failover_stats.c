@@ -3,6 +3,7 @@
  * haven-core. */
 #include "daemon/core/core.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct group_failover_stats {
@@ -29,8 +30,15 @@ static struct group_failover_stats *find_group_stats(const struct core *core, ui
         return NULL;
 }
 
+static void forget_removed_groups(struct failover_stats *stats, const struct config *config)
+{
+        for (size_t i = stats->count; i-- > 0;)
+                if (core_group_index(config, stats->group[i].group) < 0)
+                        stats->group[i] = stats->group[--stats->count];
+}
+
 /* Returns the group's failover statistics, and creates the entry if necessary. Returns NULL if there is no
- * room for it. A new entry starts with the current owner, and does not count a failover for it, because the
+ * memory for it. A new entry starts with the current owner, and does not count a failover for it, because the
  * previous owner is unknown. */
 static struct group_failover_stats *find_or_add_group_stats(struct core *core, const struct assignment *a)
 {
@@ -38,8 +46,10 @@ static struct group_failover_stats *find_or_add_group_stats(struct core *core, c
 
         if (!core->failover_stats)
                 core->failover_stats = calloc(1, sizeof(*core->failover_stats));
-        if (g || !core->failover_stats || core->failover_stats->count == GROUPS_MAX)
+        if (g || !core->failover_stats)
                 return g;
+        forget_removed_groups(core->failover_stats, core->config);
+        assert(core->failover_stats->count < GROUPS_MAX);
         g = &core->failover_stats->group[core->failover_stats->count++];
         *g = (struct group_failover_stats){.group = a->group, .epoch = a->epoch, .owner = a->owner};
         return g;

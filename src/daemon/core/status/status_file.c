@@ -84,6 +84,8 @@ static int create_status_file(const char *path, struct status_file_writer *w)
                 w->mapping->group_size = sizeof(struct status_file_group);
                 w->mapping->list_size = sizeof(struct status_file_group_list);
                 error = rename(fresh, path) == -1 ? -errno : 0;
+                if (error)
+                        munmap(w->mapping, sizeof(*w->mapping));
         }
         if (error) {
                 unlink(fresh);
