@@ -250,6 +250,16 @@ class MariaDBByHand(MariaDB, ByHand):
         self.pair.sql("beta", "stop slave; set global slave_parallel_threads = 4; start slave")
 
 
+class MariaDBRowsByHand(MariaDBByHand):
+    """Logs rows, as haven requires. By default, MariaDB logs the statements of this workload, which is cheaper."""
+    name, title = "mariadb-rows-by-hand", "semi-synchronous MariaDB pair set up by hand, with binlog_format = ROW"
+
+    def start(self):
+        super().start()
+        for machine in self.nodes:
+            self.pair.sql(machine.name, "set global binlog_format = 'ROW'")
+
+
 class MySQL(MariaDB):
     engine, program, user = "mysql", "mysqld", "app"
 
@@ -272,4 +282,5 @@ class MySQLByHand(MySQL, ByHand):
     name, title = "mysql-by-hand", "semi-synchronous MySQL pair set up by hand"
 
 
-ALL = {kind.name: kind for kind in (Haven, Patroni, PatroniFast, ByHand, HavenMariaDB, MariaDBByHand, HavenMySQL, MySQLByHand)}
+ALL = {kind.name: kind for kind in (Haven, Patroni, PatroniFast, ByHand, HavenMariaDB, MariaDBByHand, MariaDBRowsByHand, HavenMySQL,
+                                    MySQLByHand)}
