@@ -150,8 +150,6 @@ char **agent_build_environment(const struct agent_call *call)
         return variable_list_finish(&list);
 }
 
-/* --- Exit status and output --- */
-
 char **agent_build_helper_environment(const struct agent_call *call, const char *agent,
                                       struct variable_list *parameters)
 {
@@ -166,6 +164,8 @@ char **agent_build_helper_environment(const struct agent_call *call, const char 
         argv_free(as_agent.ocf.parameters);
         return environment;
 }
+
+/* --- Exit status and output --- */
 
 bool agent_exit_is_permanent_error(int status)
 {

@@ -50,7 +50,9 @@ struct resource_group {
          * started. */
         size_t stop_queue_count;
         struct queued_stop stop_queue[2 * RESOURCES_MAX];
-        bool reload_queued; /* Another reload is queued, and is carried out after the current one. */
+        /* Another reload is queued, and is carried out after the current one. Until then, the resources are those
+         * of an earlier configuration. */
+        bool reload_queued;
         /* True while the group still runs as it did before a pending reload: the reload has not stopped or
          * started anything yet, and no resource has failed. */
         bool untouched_by_reload;
