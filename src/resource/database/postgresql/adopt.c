@@ -68,9 +68,9 @@ static uint64_t read_label_start(const struct data_context *d, const char *name)
 static bool has_current_manifest(const struct data_context *d)
 {
         char path[PG_PATH_SIZE], tail[MANIFEST_TAIL_BYTES + 1] = "";
-        int fd = open(pg_data_path(d, MANIFEST_FILE, path), O_RDONLY | O_CLOEXEC);
         uint64_t checkpoint = 0, label = read_label_start(d, "backup_label");
         uint32_t state;
+        int fd = open(pg_data_path(d, MANIFEST_FILE, path), O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return errno != ENOENT;
