@@ -180,8 +180,8 @@ bool shared_group_mark_held(struct shared_state *shared, struct shared_group *g,
         g->epoch_n = epoch.n;
         if (!compare_and_swap_state(&g->state, state, SHARED_ENTRY_HELD))
                 return false;
-        /* The supervisor does not watch for lease expiry while this node holds no group or address. It must therefore
- * be woken when the node begins to hold one. */
+        /* The supervisor does not watch for lease expiry while this node holds no group or address. It must
+         * therefore be woken when the node begins to hold one. */
         shared_state_wake_supervisor(shared);
         return true;
 }
