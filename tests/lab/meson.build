@@ -81,6 +81,7 @@ newer_env.set('HAVEN_SERVERS', meson.project_build_root() / 'newer/bin')
 newer = []
 foreach which : ['resource/database/test_data_postgresql.py', 'resource/database/test_copies.py::test_a_power_cut_loses_no_acknowledged_row',
                  'resource/database/test_postgresql_slots.py',
+                 'resource/database/test_database_roles.py::test_an_error_that_follows_the_primary_does_not_move_it_back_and_forth',
                  'monitor/test_kinds.py::test_a_real_server[postgresql]', 'monitor/test_kinds.py::test_a_real_server[redis]']
   newer += meson.current_source_dir() + '/' + which
 endforeach
