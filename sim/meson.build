@@ -53,7 +53,7 @@ random = {
   'random-freeze': [1000, 20, ['--freeze', '--arbiter', 'all']],
 }
 # `make test` runs at most this many seeds of each entry, and `make test-full` also runs the rest.
-quick_seeds = plain ? 550 : 12
+quick_seeds = plain ? 150 : 12
 foreach name, entry : random
   seeds = entry[plain ? 0 : 1]
   test('sim-' + name, haven_sim, args: ['--seeds', '1:@0@'.format(seeds < quick_seeds ? seeds : quick_seeds), entry[2], '--jobs', '2'],
