@@ -491,10 +491,15 @@ static void stop_helper(struct mirror_resource *m)
 
 static void start_helper(void *user);
 
-/* Compares two sets of settings in their serialized form. */
+/* This runs in every iteration of the event loop, where the bytes are nearly always equal. Otherwise the
+ * serialized forms decide, because padding can differ. */
 static bool is_same_settings(const struct mirror_settings *a, const struct mirror_settings *b)
 {
         char x[MIRROR_SETTINGS_JSON_MAX], y[MIRROR_SETTINGS_JSON_MAX];
+
+        /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison) */
+        if (memcmp(a, b, sizeof(*a)) == 0)
+                return true;
         size_t n = mirror_settings_encode(a, x, sizeof(x)), m = mirror_settings_encode(b, y, sizeof(y));
         bool same = n == m && memcmp(x, y, n) == 0;
 
