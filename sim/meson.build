@@ -30,8 +30,9 @@ endif
 # errors more reliably.
 calm = ['MALLOC_PERTURB_=0']
 # A sanitizer build runs fewer seeds, because one seed covers a scenario's code paths. The plain build runs all seeds, so that each
-# fault occurs in every phase of the heartbeat interval.
-test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: 'sim', timeout: 1800, env: calm)
+# fault occurs in every phase of the heartbeat interval. `make test` uses only the plain build for the scenarios.
+test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: plain ? 'sim' : ['sim', 'full'],
+     timeout: 1800, env: calm)
 
 # Random schedules for all cluster sizes and arbiters, with enough seeds to catch simple regressions. If only random schedules
 # detect the removal of a safety rule, they do so within 529 seeds, or the removal has its own run in sim-rules. `make nightly`

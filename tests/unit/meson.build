@@ -1,3 +1,6 @@
+# The tests of the suite `costly` take minutes with sanitizers, so `make test` runs them without. These are their programs.
+costly_programs = []
+
 # The directories mirror those of src/.
 subdir('base')
 subdir('base/child')
@@ -27,3 +30,5 @@ subdir('daemon/core')
 subdir('tools/admin')
 subdir('tools/import')
 subdir('packaging')
+
+alias_target('costly-tests', costly_programs)
