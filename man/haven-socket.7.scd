@@ -143,7 +143,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
   maintenance: { on, text, who, why },
   nodes:  [{ name, state, code, text, watchdog, power, self, config_differs, boot, core,
              links: [{ name, state, silent_us }] }],
-  groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us, verification,
+  groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us, verification, placement,
              survives, failover_node, survives_text, survives_unverified,
              freeze_configured, freeze_possible, freeze_text,
              eligibility: [{ node, code }],
@@ -199,6 +199,9 @@ never renamed and their meaning never changes. Clients should ignore members tha
 
 *failure*
 	The cause of the group's last failure on the answering node, if that node is in *failed_on* and the cause is known.
+
+*placement*
+	*manual* while a *haven move* of the group is in effect, otherwise *automatic*. Absent if unknown.
 
 *timing_pending*
 	True if the configured timing is not in effect yet.

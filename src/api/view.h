@@ -161,6 +161,8 @@ struct view_group {
         /* If this node is listed in `failed_on`, the cause of the failure here; otherwise "". */
         char failure[352];
         char maintenance[16]; /* The object that is in maintenance: "group", "resource", "node" or "". */
+        /* "manual" while a `haven move` is in effect, otherwise "automatic"; "" if unknown. */
+        char placement[16];
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
         struct view_failover_forecast forecast;

@@ -170,6 +170,7 @@ static void map_group(struct json_map map, struct view_group *group)
         JSON_MAP_TEXT(map, "code", group->code);
         JSON_MAP_TEXT(map, "text", group->text);
         JSON_MAP_OPTIONAL_TEXT(map, "verification", group->verification);
+        JSON_MAP_OPTIONAL_TEXT(map, "placement", group->placement);
         JSON_MAP_TEXT(map, "failed_on", group->failed_on);
         JSON_MAP_TEXT(map, "failure", group->failure);
         JSON_MAP_OPTIONAL_TEXT(map, "running_on", group->running_on);

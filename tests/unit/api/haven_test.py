@@ -262,6 +262,14 @@ def test_a_move_whose_target_falls_silent_on_the_way_has_failed(daemon, tmp_path
     assert moved.stderr == "haven: web is back on alpha because beta did not take it over; see 'haven events' for the cause\n"
 
 
+def test_a_canceled_move_fails(daemon, tmp_path):
+    view = json.loads(haven("status", "--json", path=daemon).stdout)
+    view["groups"][0]["placement"] = "automatic"
+    Scripted(tmp_path / "s", view, 4, ("started", "alpha", 100))
+    moved = haven("move", "web", "beta", path=tmp_path / "s")
+    assert moved.returncode == 1 and "web stays on alpha because the move was canceled" in moved.stderr, moved
+
+
 def test_followed_events_come_as_they_happen(daemon):
     haven("clear", "web", path=daemon)
     follower = subprocess.Popen([HAVEN, "-s", daemon, "events", "-f"], stdout=subprocess.PIPE, text=True)

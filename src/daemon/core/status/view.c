@@ -277,8 +277,11 @@ static void fill_group_status(struct core *core, int group, instant now, struct 
         v->everywhere = g->everywhere;
         if (g->everywhere)
                 fill_group_instances(core, group, a, now, v);
-        if (a)
+        if (a) {
                 format_node_names(core, a->failed, v->failed_on, sizeof(v->failed_on));
+                text_copy(v->placement, sizeof(v->placement),
+                          a->move_target == NODE_NONE ? "automatic" : "manual");
+        }
         if (a && a->failed & 1ULL << core->self)
                 text_copy(v->failure, sizeof(v->failure),
                           cluster_last_group_failure(core->cluster, (uint8_t)group));

@@ -123,6 +123,11 @@ static bool has_move_failed(const struct view *v, const struct move_request *mov
                          "%s is back on %s because %s did not take it over; see 'haven events' "
                          "for the cause",
                          g->name, g->node, move->node ? move->node : "the other node");
+        else if (still && strcmp(g->placement, "automatic") == 0)
+                snprintf(
+                        text, size,
+                        "%s stays on %s because the move was canceled; see 'haven events --all %s' for the cause",
+                        g->name, g->node, g->name);
         else
                 return false;
         return true;

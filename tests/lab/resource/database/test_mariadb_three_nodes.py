@@ -1,4 +1,7 @@
 """Three MariaDB nodes under write load: the one synchronous role goes to the node that placement needs."""
+import os
+import signal
+
 import pytest
 
 from lab import wait_for
@@ -55,6 +58,17 @@ def test_a_move_to_a_third_node_that_is_offline_changes_nothing(three):
     d.c[third].stop()
     assert d.c.haven("move", "db", third, check=False).returncode == 1
     assert d.current() == ["alpha", synchronous]
+
+
+def test_a_move_to_a_third_node_whose_server_hangs_fails(three):
+    d, _, third = three()
+    [server] = d.c.machine(third).pids("mariadbd")
+    os.kill(server, signal.SIGSTOP)
+    moved = d.c.haven("move", "db", third, check=False)
+    print(moved.stderr)
+    assert moved.returncode == 1 and d.c.owner("db") == "alpha", moved
+    assert d.c["alpha"].status()["groups"][0]["placement"] == "automatic"
+    d.c.machine(third).kill([server])
 
 
 def test_the_group_fails_back_to_a_former_primary(three):
