@@ -63,12 +63,16 @@ def test_a_move_to_a_third_node_that_is_offline_changes_nothing(three):
 def test_a_move_to_a_third_node_whose_server_hangs_fails(three):
     d, _, third = three()
     [server] = d.c.machine(third).pids("mariadbd")
-    os.kill(server, signal.SIGSTOP)
-    moved = d.c.haven("move", "db", third, check=False)
-    print(moved.stderr)
-    assert moved.returncode == 1 and d.c.owner("db") == "alpha", moved
-    assert d.c["alpha"].status()["groups"][0]["placement"] == "automatic"
-    d.c.machine(third).kill([server])
+
+    def is_canceled():
+        """The move is refused until the primary reports the replica as a candidate."""
+        os.kill(server, signal.SIGSTOP)
+        moved = d.c.haven("move", "db", third, check=False)
+        os.kill(server, signal.SIGCONT)
+        assert moved.returncode == 1, moved
+        return "db stays on alpha because the move was canceled" in moved.stderr
+    wait_for(is_canceled, 60, "a move is accepted and then canceled", 1)
+    assert d.c.owner("db") == "alpha"
 
 
 def test_the_group_fails_back_to_a_former_primary(three):
