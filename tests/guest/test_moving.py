@@ -36,6 +36,10 @@ ucast back %(back)s
 auto_failback off
 node alpha beta
 """
+# heartbeat's scripts write a message to its FIFO in three parts. In a slow guest, heartbeat sometimes reads only the first part,
+# logs "Message with zero fields", and never starts the resources. This replacement writes a message at once.
+WHOLE_MESSAGES = r"""ha_clustermsg() { printf '>>>\n%s\n<<<\n' "$(cat)" >>"$HA_FIFO"; }
+"""
 # what Debian's units do, where there is no systemd
 SYSTEMCTL = """#!/bin/bash
 case "$1 $2" in
@@ -133,6 +137,7 @@ class Pair:
 
     def prepare(self, name, peer):
         self.write(name, "/etc/ha.d/ha.cf", HA_CF % peer)
+        self.write(name, "/etc/ha.d/shellfuncs", WHOLE_MESSAGES, more=True)
         self.write(name, "/etc/ha.d/authkeys", "auth 1\n1 sha1 secret\n")
         self.write(name, "/usr/local/sbin/systemctl", SYSTEMCTL % {"heartbeat": HEARTBEAT})
         programs = [haven_program(), havend_program(), os.path.join(os.path.dirname(havend_program()), "haven-ldirectord")]
@@ -231,7 +236,7 @@ class Pair:
         for name, g in self.directors.items():
             g.run("systemctl start heartbeat" if len(self.directors) > 1 else "ip addr add %s/24 dev front; ldirectord www start" % VIP,
                   timeout=180)
-        wait_for(lambda: self.table("alpha") == self.wanted(), 180, lambda: "heartbeat has begun: %s" % self.story("alpha"), 0.5)
+        wait_for(lambda: self.table("alpha") == self.wanted(), 180, lambda: "heartbeat has begun: %s" % self.story("alpha"), 3)
         self.client.start("fetches", "python3", "-c", FETCH, VIP)
         self.wait_fetched(5)
 
