@@ -75,9 +75,15 @@ lint: clang ## Check the formatting and run the linters
 	tests/format || [ $$? = 77 ]
 	tests/lint $(BUILD)/clang
 
-demo: deps-demo $(BUILD)/build.ninja ## Cut the power of a web server during ten thousand requests (as root)
-	ninja -C $(BUILD) demo-programs lab-tools
-	HAVEN_BUILD=$(BUILD) demo/run
+# Unless a regular build exists, the demo gets one without optimization, which compiles in less than half the time.
+DEMO_BUILD = $(if $(wildcard $(BUILD)/build.ninja),$(BUILD),$(BUILD)/demo)
+
+$(BUILD)/demo/build.ninja:
+	meson setup $(BUILD)/demo -Dtests=false -Doptimization=0 -Ddebug=false
+
+demo: deps-demo $(DEMO_BUILD)/build.ninja ## Cut the power of a web server during ten thousand requests (as root)
+	ninja -C $(DEMO_BUILD) demo-programs lab-tools
+	HAVEN_BUILD=$(DEMO_BUILD) demo/run
 
 # The user may try any command on this cluster, so all programs are built.
 demo-up: deps-demo all ## Start the demo cluster and leave it running
