@@ -1,7 +1,6 @@
 """What the tests of the lab and of the guests have in common; their conftest.py takes all of it."""
 import resource
 import signal
-import sys
 
 import pytest
 
@@ -38,7 +37,7 @@ class Cost:
 def pytest_configure(config):
     config.pluginmanager.register(Cost())
     # a polite kill of the test run must clean up as Ctrl-C does
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     config.addinivalue_line("markers", "memory: the lab's directory is in memory, for databases (lab/sweep.py says why)")
 
 
