@@ -11,6 +11,7 @@
 #include "resource/database/error_text.h"
 #include "resource/database/package/unit.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -95,12 +96,16 @@ static void warn_if_unguarded(struct data_context *d)
 
 /* Crash recovery commits the transactions at the end of the binary log without syncing them. A power failure could then
  * leave the log without transactions that the tables have. */
-static void sync_last_binlog(const struct maria_config *c)
+static bool sync_last_binlog(struct data_context *d)
 {
+        const struct maria_config *c = &maria_get_engine(d)->config;
         char path[BINLOG_PATH_SIZE];
+        int r = binlog_find_newest(c->log_index, c->log_bin, path) == 0 ? file_sync(path) : 0;
 
-        if (binlog_find_newest(c->log_index, c->log_bin, path) == 0)
-                (void)file_sync(path);
+        if (r == 0 || r == -ENOENT)
+                return true;
+        data_set_status(d, "cannot write the binary log %s to disk: %s", path, data_error_text(-r));
+        return false;
 }
 
 bool mysqld_prepare_start(struct data_context *d, char **ret_environment)
@@ -110,9 +115,8 @@ bool mysqld_prepare_start(struct data_context *d, char **ret_environment)
         /* Data that haven has not used yet lacks its account. This saves a second start. */
         maria_get_engine(d)->account_missing |= !maria_data_belongs_to_group(&d->settings);
         (void)mkdir(maria_private_path(&d->settings, "", path), 0700);
-        sync_last_binlog(&maria_get_engine(d)->config);
         *ret_environment = preload_entry();
-        return remove_overriding_variables(d);
+        return sync_last_binlog(d) && remove_overriding_variables(d);
 }
 
 /* As with the distributions' packages, root logs in through the Unix socket, without a password. */
