@@ -147,7 +147,8 @@ struct data_context {
         /* The last copy of a primary's data that this process has begun (replace_data.h). */
         struct {
                 uint8_t source;
-                struct epoch choice; /* desired.choice at that time. */
+                struct epoch choice;        /* desired.choice at that time. */
+                char error[DATA_TEXT_SIZE]; /* Why the last attempt failed, or "". */
         } replacement;
         /* A promotion is in progress: data_begin_primary_epoch() was called, but no inspection has seen the
          * server as primary yet. */

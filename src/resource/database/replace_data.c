@@ -6,6 +6,8 @@
 #include "resource/database/role.h"
 
 #include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
 
 bool data_replacement_awaits_removal(struct data_context *d)
 {
@@ -34,7 +36,22 @@ void data_replacement_begin(struct data_context *d)
         d->replacement.choice = d->desired.choice;
 }
 
+void data_replacement_fail(struct data_context *d, const char *format, ...)
+{
+        bool is_first = d->replacement.error[0] == '\0';
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(d->replacement.error, sizeof(d->replacement.error), format, args);
+        va_end(args);
+        data_set_status(d, "cannot copy the data from %s: %s", d->settings.node[d->replacement.source].name,
+                        d->replacement.error);
+        if (is_first)
+                data_log_event(d, "%s", d->observed.text);
+}
+
 void data_replacement_finish(struct data_context *d)
 {
+        d->replacement.error[0] = '\0';
         data_keep_release(d, d->replacement.choice);
 }

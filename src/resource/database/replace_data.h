@@ -16,5 +16,10 @@ bool data_replacement_invalidate(struct data_context *d);
 /* Records in d->replacement that a copy from d->desired.owner begins now. */
 void data_replacement_begin(struct data_context *d);
 
+/* Records why the copy has failed, and sets the status text. The next attempt replaces that text, so the first of a
+ * series of failures is also logged. */
+void data_replacement_fail(struct data_context *d, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+
 /* Records that the copy is in place, and that the old data is out of the way (replication rule K12). */
 void data_replacement_finish(struct data_context *d);

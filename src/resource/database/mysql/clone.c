@@ -26,6 +26,10 @@
 /* The plugin waits five minutes for a primary that has disappeared. */
 #define PRIMARY_ABSENCE_MAX_MS 10000
 #define ERROR_NOT_ENOUGH_SPACE 3873
+#define ERROR_FROM_PRIMARY     3862
+/* The primary sends one copy at a time. Its error number is a part of the message of ERROR_FROM_PRIMARY. */
+#define PRIMARY_IS_BUSY " 3634 :"
+#define BUSY_RETRY_MS   2000
 
 /* Each stage runs as the job "clone". */
 enum stage {
@@ -40,7 +44,7 @@ static struct {
         MYSQL *sql; /* The connection on which CLONE INSTANCE is running, or NULL. */
         char error[DATA_TEXT_SIZE];
         bool lacks_space;
-        uint64_t primary_seen_at, next_progress;
+        uint64_t primary_seen_at, next_progress, next_attempt;
 } copy;
 
 static enum data_step_result start_stage(struct data_context *d, enum stage stage, char *const argv[])
@@ -108,8 +112,10 @@ enum data_step_result mysqld_begin_copy(struct data_context *d)
                 return DATA_STEP_FAILED;
         maria_cmdline_add(&o, "--initialize-insecure");
         data_replacement_begin(d);
-        copy = (typeof(copy)){.primary_seen_at = data_now_ms()};
-        data_set_status(d, "preparing to take a full copy of the data from %s", data_primary_name(d));
+        copy = (typeof(copy)){0};
+        data_set_status(d, "preparing to take a full copy of the data from %s%s%s", data_primary_name(d),
+                        d->replacement.error[0] != '\0' ? "; the last attempt failed: " : "",
+                        d->replacement.error);
         return start_stage(d, STAGE_CREATE, o.argv);
 }
 
@@ -154,6 +160,7 @@ static void send_clone_statement(struct data_context *d)
                                d->settings.node[d->replacement.source].address,
                                maria_node_port(d, d->replacement.source), maria_get_engine(d)->password,
                                directory);
+        copy.next_progress = data_now_ms() + PROGRESS_INTERVAL_MS;
         copy.sql = mysql_init(NULL);
         if (copy.sql == NULL)
                 return;
@@ -166,17 +173,40 @@ static void send_clone_statement(struct data_context *d)
                 maria_close(&copy.sql);
 }
 
+/* Keeps the scratch server, which takes far longer to create than a small copy takes. */
+static void wait_for_turn(struct data_context *d)
+{
+        char path[MARIA_PATH_SIZE];
+
+        maria_close(&copy.sql);
+        /* The plugin refuses a directory that exists. */
+        (void)maria_dir_clear(maria_private_path(&d->settings, "new", path));
+        rmdir(path);
+        copy.next_attempt = data_now_ms() + BUSY_RETRY_MS;
+        data_set_status(d, "waiting to take a full copy of the data until %s has finished another copy",
+                        data_primary_name(d));
+}
+
+static void read_result(struct data_context *d)
+{
+        bool failed = mysql_read_query_result(copy.sql) != 0;
+        const char *error = mysql_error(copy.sql);
+
+        copy.lacks_space = mysql_errno(copy.sql) == ERROR_NOT_ENOUGH_SPACE;
+        if (!failed)
+                end_transfer(d, "");
+        else if (mysql_errno(copy.sql) == ERROR_FROM_PRIMARY && strstr(error, PRIMARY_IS_BUSY) != NULL)
+                wait_for_turn(d);
+        else
+                end_transfer(d, error[0] != '\0' ? error : "the transfer failed");
+}
+
 static void poll_transfer(struct data_context *d)
 {
         char path[MARIA_PATH_SIZE];
 
         if (poll(&(struct pollfd){.fd = (int)mysql_get_socket(copy.sql), .events = POLLIN}, 1, 0) > 0) {
-                bool failed = mysql_read_query_result(copy.sql) != 0;
-
-                copy.lacks_space = mysql_errno(copy.sql) == ERROR_NOT_ENOUGH_SPACE;
-                end_transfer(d, !failed                            ? ""
-                                : mysql_error(copy.sql)[0] != '\0' ? mysql_error(copy.sql)
-                                                                   : "the transfer failed");
+                read_result(d);
         } else if (data_now_ms() >= copy.next_progress) {
                 copy.next_progress = data_now_ms() + PROGRESS_INTERVAL_MS;
                 data_set_status(d, "taking a full copy of the data from %s: %llu MB received",
@@ -192,12 +222,14 @@ static void supervise_transfer(struct data_context *d)
         if (mysqld_knows_primary(d))
                 copy.primary_seen_at = data_now_ms();
         if (d->desired.owner != d->replacement.source ||
-            data_now_ms() > copy.primary_seen_at + PRIMARY_ABSENCE_MAX_MS)
+            (copy.sql != NULL && data_now_ms() > copy.primary_seen_at + PRIMARY_ABSENCE_MAX_MS))
                 end_transfer(d, "the primary has changed or does not respond");
-        else if (copy.sql == NULL)
-                send_clone_statement(d);
-        else
+        else if (copy.sql != NULL)
                 poll_transfer(d);
+        else if (!mysqld_knows_primary(d))
+                (void)maria_wait_for_promotion(d);
+        else if (data_now_ms() >= copy.next_attempt)
+                send_clone_statement(d);
 }
 
 /* Parses the error "Clone estimated database size is 1.50 GiB. Available space ...". Returns 0 if that fails. */
@@ -250,8 +282,7 @@ static enum data_step_result report_failure(struct data_context *d)
                           : d->job.output_tail[0] != '\0' ? d->job.output_tail
                                                           : "the copy was interrupted";
 
-        data_set_status(d, "cannot copy the data from %s: %.*s", d->settings.node[d->replacement.source].name,
-                        (int)strcspn(why, "\n"), why);
+        data_replacement_fail(d, "%.*s", (int)strcspn(why, "\n"), why);
         maria_close(&copy.sql);
         data_job_clear(d);
         bool old_data_is_in_the_way =

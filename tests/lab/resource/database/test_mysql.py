@@ -330,6 +330,30 @@ def test_rebuild_and_adopt(start):
     assert private(c, "beta", "before/shop") and not private(c, "beta", "before/haven.redundant")
 
 
+def test_a_copy_waits_for_a_backup_and_keeps_its_scratch_server(start):
+    c = start()
+    alpha = c.machine("alpha")
+
+    def back_up_slowly():
+        while ask(alpha, "select @@clone_max_data_bandwidth")[0][0]:
+            ask(alpha, "clone local data directory '/mnt/backup'")
+            alpha.run("rm", "-r", "/mnt/backup")
+
+    ask(alpha, "set global clone_max_data_bandwidth = 1")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        backup = pool.submit(back_up_slowly)
+        rebuild = pool.submit(c.haven, "database", "rebuild", GROUP, "beta", timeout=2 * PATIENCE)
+        try:
+            wait(c, lambda: rebuild.done() or "until alpha has finished another copy" in copies(c["beta"])["beta"]["text"], "beta waits")
+            assert not rebuild.done(), rebuild.result()
+        finally:
+            ask(alpha, "set global clone_max_data_bandwidth = 0")
+        backup.result()
+        rebuild.result()
+    assert said(c, "beta", "cannot copy") == 0
+    wait_until_equal(c, "shop.customers")
+
+
 def test_the_old_data_is_deleted_if_the_disk_has_no_room_for_a_second_copy(start):
     c = start()
     alpha, beta = c.machines()
@@ -339,6 +363,7 @@ def test_the_old_data_is_deleted_if_the_disk_has_no_room_for_a_second_copy(start
     beta.run("fallocate", "-l", disk.f_bavail * disk.f_frsize - 150 * 2 ** 20, "/mnt/filler")
     c.haven("database", "rebuild", GROUP, "beta", timeout=2 * PATIENCE)
     assert said(c, "beta", "deleting the old data") == 1
+    assert said(c, "beta", "cannot copy the data from alpha: Clone estimated database size") == 1
     wait_until_equal(c, "shop.photos")
 
 

@@ -231,7 +231,6 @@ static void record_version_mismatch(struct data_context *d)
         copy_last_line(d->job.output_tail, m->version_mismatch.why);
         m->version_mismatch.owner = d->desired.owner;
         m->version_mismatch.program = backup_program_ctime(d);
-        data_log_event(d, "cannot copy the data from %s: %s", data_primary_name(d), m->version_mismatch.why);
 }
 
 /* Returns true if the last copy was too new for the local MariaDB release. Another transfer would be useless
@@ -258,8 +257,7 @@ static enum data_step_result finish_clone(struct data_context *d)
         bool good = d->job.status == 0;
 
         if (!good)
-                data_set_status(d, "cannot copy the data from the primary: %s",
-                                describe_job_failure(d->job.output_tail, line));
+                data_replacement_fail(d, "%s", describe_job_failure(d->job.output_tail, line));
         if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == TRANSFER_EXIT_VERSION_TOO_NEW)
                 record_version_mismatch(d);
         if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == TRANSFER_EXIT_OLD_DATA_IN_THE_WAY)

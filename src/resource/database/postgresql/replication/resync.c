@@ -280,8 +280,7 @@ static enum data_step_result handle_clone_failure(struct data_context *d)
         extract_job_error(d, why, sizeof(why));
         data_job_clear(d);
         enum data_step_result step = remove_leftover_directories(d, "cleanup");
-        data_set_status(d, "cannot copy the data from %s: pg_basebackup failed: %s", data_primary_name(d),
-                        why);
+        data_replacement_fail(d, "pg_basebackup failed: %s", why);
         return step == DATA_STEP_PENDING ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
