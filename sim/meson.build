@@ -20,7 +20,7 @@ plain = get_option('b_sanitize') == 'none'
 # The simulated clocks are doubles. They must round identically on all architectures, or a timer repeatedly fires early.
 rounding = ['-ffp-contract=off'] + (host_machine.cpu_family() == 'x86' ? ['-msse2', '-mfpmath=sse'] : [])
 if plain
-  fast = cc.get_id() == 'gcc' ? ['-O3', '-flto=auto', '-fno-stack-protector', '-fno-stack-clash-protection'] : ['-O2']
+  fast = cc.get_id() == 'gcc' ? ['-O3', '-g1', '-flto=auto', '-fno-stack-protector', '-fno-stack-clash-protection'] : ['-O2']
   haven_sim = executable('haven-sim', sim_sources, cluster_sources, base_sources, disk_format_sources,
                          include_directories: inc, dependencies: sodium, c_args: fast + rounding, link_args: fast + rounding)
 else
@@ -30,9 +30,12 @@ endif
 # errors more reliably.
 calm = ['MALLOC_PERTURB_=0']
 # A sanitizer build runs fewer seeds, because one seed covers a scenario's code paths. The plain build runs all seeds, so that each
-# fault occurs in every phase of the heartbeat interval. `make test` uses only the plain build for the scenarios.
-test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: plain ? 'sim' : ['sim', 'full'],
-     timeout: 1800, env: calm)
+# fault occurs in every phase of the heartbeat interval. `make test` runs a fifth of the seeds, with the plain build.
+test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: ['sim', 'full'], timeout: 1800,
+     env: calm)
+if plain
+  test('sim-scenarios-quick', haven_sim, args: ['--scenario', 'all', '--every', '6'], suite: 'sim', timeout: 1800, env: calm)
+endif
 
 # Random schedules for all cluster sizes and arbiters, with enough seeds to catch simple regressions. If only random schedules
 # detect the removal of a safety rule, they do so within 529 seeds, or the removal has its own run in sim-rules. `make nightly`
