@@ -158,9 +158,8 @@ struct neighbor *reachability_collect_replies(struct vip_manager *manager, insta
         return survey->neighbors;
 }
 
-/* Returns the address's gateway if other nodes reach it but this node does not. If there is no gateway,
- * returns such a `verify` host. This node is then considered cut off from the clients. Otherwise returns
- * NULL. */
+/* Returns the address's gateway if this node is cut off from it, and therefore from the clients. If there is no
+ * gateway, returns such a `verify` host. Otherwise returns NULL. */
 static const struct neighbor *find_unreachable_neighbor(const struct address *a)
 {
         if (a->gateway)
@@ -182,10 +181,10 @@ void reachability_report_isolation(struct address *a)
                 return;
         a->isolated = lost != NULL;
         if (lost)
-                text_format(text, sizeof(text),
-                            "is cut off from its clients: the gateway or 'verify' host %s on %s replies only "
-                            "to other nodes",
-                            ip_format(&lost->ip, ip), lost->device);
+                text_format(
+                        text, sizeof(text),
+                        "is cut off from its clients: the gateway or 'verify' host %s on %s does not reply to this node",
+                        ip_format(&lost->ip, ip), lost->device);
         else
                 text_copy(text, sizeof(text), "is no longer cut off from its clients");
         a->on_isolation(a->user, a->isolated, text);

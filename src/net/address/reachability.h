@@ -36,7 +36,7 @@ struct neighbor {
 
         /* The caller sets the remaining fields. */
         bool urgent;   /* Probe the host every second, instead of every 10 seconds. */
-        bool isolated; /* This node does not reach the host, but another node does. */
+        bool isolated; /* This node does not reach the host, and is taken for the cause. */
         uint8_t isolation_score[REACHABILITY_NODES_MAX];
 };
 

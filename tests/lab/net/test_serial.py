@@ -60,6 +60,30 @@ def test_a_pair_without_its_network_goes_on_over_the_serial_line(joined, prober)
     assert c.watcher.none_held(c.address, start, now()) == 0
 
 
+def test_the_group_leaves_a_node_that_only_the_serial_line_reaches(joined):
+    c, _ = joined()
+    for net in c.lab.networks:
+        c.lab.silence(c.machine("alpha"), net)
+    c.wait_group("web", "beta", timeout=40)
+    c.lab.heal()
+    c.wait_group("web", "alpha")
+
+
+def test_the_group_stays_through_the_failure_of_all_switches(joined):
+    c, _ = joined()
+    start = now()
+
+    def causes(name):
+        return "".join(p["cause"] for p in c[name].status()["problems"] if p["code"] == "gateway-unreachable")
+
+    c.lab.cut_gateway()
+    c.lab.cut_pair(*c.machines())
+    wait_for(lambda: all("haven prefers another node" in causes(name) for name in c.nodes), 40, "both nodes count as cut off")
+    c.lab.heal()
+    wait_for(lambda: not any(map(causes, c.nodes)), 40, "both nodes reach the gateway")
+    assert c.watcher.none_held(c.address, start, now()) == 0 and not c.watcher.tenures("beta", c.address)
+
+
 def test_noise_on_the_line_is_counted_and_passes(joined):
     c, cable = joined(addresses=False)
     start = now()

@@ -6,7 +6,11 @@
  * other's lists of problems. Every node reports an unresponsive gateway immediately, as an unconfirmed
  * problem, and probes the gateway every second while another node reports it. So if another node does not
  * report the problem for several seconds, that node must be able to reach the gateway. Only then do the
- * groups move. */
+ * groups move.
+ *
+ * Serial and disk links carry no lists of problems. If only such a link remains, a node counts as cut off when it
+ * reaches neither the gateway nor the other node on the interface. After the failure of a switch, that is true of all
+ * nodes. The groups then stay, because the active node is the last to count as cut off and the first to recover. */
 #include "daemon/core/problems/problems.h"
 
 #include "base/parse.h"
@@ -32,6 +36,8 @@
 /* Added to the isolation score for a failed gateway probe if the other node's heartbeats do not arrive on
  * that interface either. */
 #define ISOLATION_SCORE_LINK_DOWN 4
+/* Replaces ISOLATION_SCORE_LINK_DOWN on the active node if only a serial or disk link remains. */
+#define ISOLATION_SCORE_ACTIVE_ALONE 2
 /* Added to the isolation score for a failed probe if the gateway has never replied to this node, and no group
  * that uses the gateway runs here. The amount is high because declaring this node isolated then moves no
  * group, and doing so early keeps groups from failing back to it. */
@@ -290,29 +296,36 @@ static bool link_is_down(const struct core *core, int node, int link, instant no
         return state != LINK_UP && state != LINK_LATE;
 }
 
+static uint8_t score_missed_probe(const struct neighbor *n, bool link_down, bool alone)
+{
+        if (!n->has_active_vip && n->answered.us == INSTANT_LONG_AGO.us)
+                return ISOLATION_SCORE_NEW_GATEWAY;
+        if (n->has_active_vip && alone)
+                return ISOLATION_SCORE_ACTIVE_ALONE;
+        return link_down ? ISOLATION_SCORE_LINK_DOWN : ISOLATION_SCORE_LINK_UP;
+}
+
 static void update_isolation_score(struct core *core, struct neighbor *n, const char *object, instant now)
 {
         bool fails = n->misses > 0 && n->is_essential && !n->error && !is_cluster_node(core, &n->ip);
-        bool is_new = n->answered.us == INSTANT_LONG_AGO.us && !n->has_active_vip;
         int link = find_link_on_interface(core, n->device, 0);
 
         n->urgent = false;
-        if (n->replies >= REPLIES_TO_RECOVER || (!n->is_essential && n->misses > 0))
+        if (n->replies >= (n->has_active_vip ? 1 : REPLIES_TO_RECOVER) || (!n->is_essential && n->misses > 0))
                 n->isolated = false;
         for (int i = 0; i < (int)core->config->node_count; i++) {
                 bool is_peer = i != core->self && node_group_mask(core, i) & n->groups &&
                                !core_is_offline(core, i, now);
                 bool down = is_peer && link_is_down(core, i, link, now),
                      silent = is_peer && node_reports_problem(core, i, object);
+                bool reports = is_peer && core_has_network_link(core, i, now), alone = down && !reports;
 
                 n->urgent |= down || silent;
-                if (!fails || !is_peer || silent || is_peer_gateway_state_unknown(core, i, n->groups) ||
-                    !core_has_network_link(core, i, now))
+                if (!fails ||
+                    !(alone || (reports && !silent && !is_peer_gateway_state_unknown(core, i, n->groups))))
                         n->isolation_score[i] = 0;
                 else if (n->missed && !n->isolated)
-                        n->isolation_score[i] += is_new ? ISOLATION_SCORE_NEW_GATEWAY
-                                                 : down ? ISOLATION_SCORE_LINK_DOWN
-                                                        : ISOLATION_SCORE_LINK_UP;
+                        n->isolation_score[i] += score_missed_probe(n, down, alone);
                 n->isolated |= n->isolation_score[i] >= ISOLATION_SCORE_THRESHOLD;
         }
 }
@@ -338,14 +351,14 @@ static void check_neighbor(struct core *core, const struct problem_sink *to, str
                 p = problem_raise(&about, type, "%s does not reply to %s from %s on %s%s", ip,
                                   n->ip.family == AF_INET ? "ARP requests" : "neighbor solicitations",
                                   to->node, n->device,
-                                  n->isolated ? ", although it replied to another node" : "");
+                                  n->isolated ? "; haven prefers another node that reaches it" : "");
         if (n->error)
                 problem_set_remedy(
                         p,
                         "on that node, check that %s is up and that havend may use packet sockets (CAP_NET_RAW)",
                         n->device);
         p->confirmed = n->isolated || n->misses >= MISSED_PROBES_TO_CONFIRM;
-        /* Keep groups away from this node only if another node can reach the gateway. If no node reaches it,
+        /* Keep groups away from this node only if it counts as cut off. If the gateway itself has failed,
          * moving the groups would not help. */
         p->disqualifies = n->isolated && can_disqualify_only_these_groups(core, n->groups);
         if (n->is_essential && n->has_active_vip)
