@@ -267,9 +267,9 @@ haven repeats its gratuitous ARP or neighbor advertisement until the gateway and
 none. *haven status* shows the address as verified for as long as they reply.
 
 All nodes of the group probe the gateway. If the active node no longer reaches it and another node does, the group moves within 30 seconds,
-or about 5 seconds after the failure timeout if the heartbeat link on that interface is down too. A node is used again after three answered
-probes. If only a serial or disk link remains, the group leaves a node that reaches neither the gateway nor the other node, about 10
-seconds after the failure timeout.
+or about 5 seconds after the failure timeout if the heartbeat link on that interface is down too. A standby is used again after three
+answered probes; the active node needs only one. If only a serial or disk link remains, the group leaves a node that reaches neither the
+gateway nor the other node, about 10 seconds after the failure timeout.
 
 The virtual IP of an IPv6 router can be link-local, such as fe80::1/64. It then requires *device*, and each interface needs a different
 address.
