@@ -109,12 +109,12 @@ class Site:
         return seen[primary]
 
     def differences(self, primary, replica, excluded=()):
-        """What rsync would change: contents, owners, modes, times, links and attributes. Not replicated are the root's own
-        time and mark, and hard links between symbolic links."""
+        """What rsync would change: contents, owners, modes, times to the nanosecond, links and attributes. Not replicated are
+        the root's own time and mark, and hard links between symbolic links."""
         excludes = ["--exclude=" + pattern for pattern in ("/.haven", *excluded)]
         with open("/proc/%d/ns/mnt" % self.c.machine(replica).init_pid, "rb") as namespace:
             done = subprocess.run(["nsenter", "-m", "-t", str(self.c.machine(primary).init_pid), "rsync", "-n", "-i", "-c", "-aHAX",
-                                   "--numeric-ids", "--delete", "-e", ENTER % namespace.fileno(), *excludes,
+                                   "--modify-window=-1", "--numeric-ids", "--delete", "-e", ENTER % namespace.fileno(), *excludes,
                                    WWW + "/", "replica:%s/" % WWW],
                                   pass_fds=[namespace.fileno()], capture_output=True, text=True, errors="replace", check=False)
         lines = [line for line in done.stdout.splitlines() if not line.endswith(" ./") and not line.startswith("hL")]

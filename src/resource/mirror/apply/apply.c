@@ -316,9 +316,14 @@ static int apply_directory(struct applier *c, const struct queued_change *w, uin
         error = apply_stage_from_local(c, w, number);
         struct installed_file placed;
         error = error ? error : apply_install_entry(c, w, number, -1, published, &placed);
-        if (!error)
-                apply_record_in_manifest(c, w, &placed);
-        return error;
+        if (error)
+                return error;
+        apply_record_in_manifest(c, w, &placed);
+        /* XFS changes the mtime of a directory when it exchanges it with an entry of another parent. */
+        char path[ITEM_PATH_SIZE];
+        if (item_path_join(w->dir, w->name, path))
+                path_set_add_dir(&c->modified_dirs, path);
+        return 0;
 }
 
 /* Returns true if the entry at this name is local to this node and must not be replaced: a mount point, a
@@ -397,7 +402,7 @@ static int apply_directories(struct apply_round *r, uint64_t published)
         return r->error;
 }
 
-/* Restores the mtimes of the directories in which the batch has added or removed entries. */
+/* Restores the mtimes of the directories that the batch has created, or whose entries it has changed. */
 static void restore_directory_mtimes(struct applier *c)
 {
         char above[ITEM_PATH_SIZE];

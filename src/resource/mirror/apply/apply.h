@@ -110,7 +110,7 @@ struct applier {
         uint64_t next_work_number;
         char quarantine_dir[64]; /* quarantine directory within WORK_DIR_QUARANTINE; "" until it is created */
         uint64_t quarantined_count;
-        struct path_set modified_dirs; /* directories in which this batch adds or removes entries */
+        struct path_set modified_dirs; /* directories whose mtime this batch must restore */
         /* the last directory passed to is_in_skipped_directory(); `cached_dir_skipped` caches the result */
         char cached_dir[ITEM_PATH_SIZE];
         bool cached_dir_skipped;
