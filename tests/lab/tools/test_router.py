@@ -117,6 +117,9 @@ class Office:
         self.open_connection()
         self.wait_copied("gw1")
         machine = self.router["gw2"].machine
+        # At the next boot, conntrackd is slower than havend.
+        self.router["gw2"].sh("cd /etc/systemd/system; mkdir conntrackd.service.d\n"
+                              "printf '[Service]\\nExecStartPre=sleep 1.5\\n' >conntrackd.service.d/slow.conf; sync -f .")
         self.lab.power_cut(machine)
         self.wait_active("gw1")
         self.open_connection()
