@@ -60,7 +60,7 @@ def test_servers_restart_after_an_upgrade_with_one_switchover(request, lab, engi
     assert p.primary() == "alpha" and not p.runs_new_program("beta")
     dpkg.stop()
     p.wait_upgraded()
-    assert p.primary() == "beta" and p.events("alpha").count("assigned to beta") == 1
+    assert p.primary() == "beta" and sum(p.events(node).count("assigned to beta") for node in p.c.nodes) == 1
     health.wait_cleared(p.c, PENDING)
 
 
