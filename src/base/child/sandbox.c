@@ -2,6 +2,8 @@
 #include "base/child/sandbox.h"
 
 #include "base/child/pre_exec.h"
+#include "base/file.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <grp.h>
@@ -117,6 +119,13 @@ int sandbox_enter(void)
 
 int sandbox_enter_urgent(void)
 {
+        char level[8];
+
         (void)setpriority(PRIO_PROCESS, 0, URGENT_NICE_LEVEL);
+        /* If the kernel schedules by session (autogroup, see sched(7)), the level above counts only within the
+         * session. Raise the session too, unless it belongs to another program. */
+        text_format(level, sizeof(level), "%d", URGENT_NICE_LEVEL);
+        if (getsid(0) == getpid())
+                (void)file_write_value("/proc/self/autogroup", level);
         return sandbox_enter();
 }

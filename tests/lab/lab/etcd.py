@@ -8,6 +8,8 @@ from .clock import wait_for
 
 SLOW = re.compile(r'"(?:error|message)":"etcdserver: (request timed out|leader changed|no leader|too many requests)')
 KEY = {"key": "L2hhdmVuL2xhYg=="}  # /haven/lab
+# Leases depend on etcd's answers. A kernel that schedules by session needs the nice level for the session too.
+URGENT = ("sh", "-c", 'echo -15 >/proc/self/autogroup; exec nice -n -15 "$@"', "sh")
 
 
 class Etcd:
@@ -22,7 +24,7 @@ class Etcd:
 
     def start(self, *more):
         self.daemon = self.machine.serve(
-            "etcd", shutil.which("nice"), "-n", "-15", shutil.which("etcd"), "--data-dir", self.data, "--listen-client-urls", self.url,
+            "etcd", *URGENT, shutil.which("etcd"), "--data-dir", self.data, "--listen-client-urls", self.url,
             "--advertise-client-urls", self.url, "--listen-peer-urls", "http://127.0.0.1:2380",
             "--initial-advertise-peer-urls", "http://127.0.0.1:2380",
             "--initial-cluster", "default=http://127.0.0.1:2380", *more)

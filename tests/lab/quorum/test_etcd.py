@@ -1,4 +1,5 @@
 """Two nodes and one key of an etcd."""
+import os
 import shutil
 import sys
 import time
@@ -39,6 +40,17 @@ def start(cluster, etcd):
     c.start()
     c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     return c
+
+
+@pytest.mark.skipif(not os.path.exists("/proc/self/autogroup"), reason="the kernel does not schedule by session")
+def test_helper_and_server_have_priority_over_other_sessions(cluster, etcd):
+    def session_level(machine, program):
+        with open("/proc/%d/autogroup" % machine.pids(program)[0], encoding="ascii") as file:
+            return int(file.read().split()[-1])
+
+    alpha = start(cluster, etcd).machine("alpha")
+    wait_for(lambda: session_level(alpha, "haven-etcd") == -15, 10, "the helper has raised its priority")
+    assert session_level(etcd.machine, "etcd") == -15 and session_level(alpha, "haven-core") == 0
 
 
 @pytest.mark.parametrize("blind", [None, "alpha"])
