@@ -9,6 +9,7 @@ import time
 import data_nodes
 from data_nodes import WAIT, Node
 from lab import wait_for
+from lab.machine import arguments_of, is_settings_query
 
 CONFIG = """[mariadbd]
 innodb_buffer_pool_size = 16M
@@ -57,7 +58,7 @@ class MariaDB(Node):
         """The process number of the server; None: it does not run."""
         for pid in self.processes():
             try:
-                if os.readlink("/proc/%d/exe" % pid).endswith("/mariadbd"):
+                if os.readlink("/proc/%d/exe" % pid).endswith("/mariadbd") and not is_settings_query("mariadbd", arguments_of(pid)):
                     return pid
             except OSError:
                 pass

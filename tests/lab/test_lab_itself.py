@@ -283,6 +283,15 @@ def test_a_killed_command_takes_nothing_but_itself(pair):
     assert a.pids("sleep") == []
 
 
+def test_a_query_of_settings_is_not_a_database_server(lab):
+    alpha = lab.add_node("alpha")
+    program = alpha.directory + "/postgres"
+    run("cp", "/bin/sh", program)
+    server, query = (alpha.start(name, program, "-c", "sleep 100; :", option) for name, option in (("server", "-D"), ("query", "-C")))
+    wait_for(lambda: len(alpha.pids("sleep")) == 2, 10, "both programs run")
+    assert query.alive() and alpha.pids("postgres") == [server.pid]
+
+
 def test_nothing_of_a_lab_is_left():
     with pytest.raises(KeyError), Lab() as lab:
         lab.add_node("alpha")

@@ -13,6 +13,19 @@ from .tools import ROOT, build, run, tool
 
 
 NS_GET_PARENT = 0xB702  # linux/nsfs.h
+MYSQL_QUERIES = {"--version", "--help", "--validate-config"}
+QUERY_OPTIONS = {"postgres": {"-C", "-V"}, "mariadbd": MYSQL_QUERIES, "mysqld": MYSQL_QUERIES}
+
+
+def arguments_of(pid):
+    with open("/proc/%s/cmdline" % pid, encoding="utf-8", errors="replace") as f:
+        return f.read().rstrip("\0").split("\0")
+
+
+def is_settings_query(program, arguments):
+    """Whether a database program only prints or validates settings. haven runs such a process at any time, also beside the server.
+    A process has no arguments yet in the middle of execve()."""
+    return program in QUERY_OPTIONS and (arguments == [""] or not QUERY_OPTIONS[program].isdisjoint(arguments))
 
 
 def is_gone(pid):
@@ -202,7 +215,8 @@ class Machine:
 
     def processes(self):
         """Of this machine, by the host's pid: {pid: (parent, program, arguments)}. `program` is the base name of
-        the executable file, or empty for kernel threads. The oldest stands first: pids begin anew every few minutes."""
+        the executable file, or empty for kernel threads. The oldest stands first: pids begin anew every few minutes.
+        Processes that could be mistaken for a database server are left out; see is_settings_query()."""
         found, born = {}, {}
         if not self.powered:
             return found
@@ -216,11 +230,10 @@ class Machine:
                 program = os.path.basename(os.readlink("/proc/%s/exe" % entry).removesuffix(" (deleted)"))
                 with open("/proc/%s/stat" % entry, encoding="utf-8", errors="replace") as f:
                     stat = f.read().rpartition(") ")[2].split()
-                with open("/proc/%s/cmdline" % entry, encoding="utf-8", errors="replace") as f:
-                    arguments = f.read().rstrip("\0").split("\0")
+                arguments = arguments_of(entry)
             except OSError:
                 continue
-            if stat[0] != "Z" and int(entry) != self.init_pid:
+            if stat[0] != "Z" and int(entry) != self.init_pid and not is_settings_query(program, arguments):
                 found[int(entry)] = (int(stat[1]), program, arguments)
                 born[int(entry)] = int(stat[19])
         return dict(sorted(found.items(), key=lambda process: born[process[0]]))

@@ -464,7 +464,7 @@ def test_what_cannot_be_made_safe_is_refused_without_a_change(make):
         assert any(words in line for line in lines), (words, lines)
     c.start(wait=False)
     wait(c, lambda: "is not supported" in c["alpha"].haven("status", check=False).stdout, "the status has the reason")
-    wait(c, lambda: not alpha.pids("mysqld"), "no server runs")  # Each attempt briefly runs mysqld to validate the options.
+    wait(c, lambda: not alpha.pids("mysqld"), "no server runs")
     assert alpha.run(*listing).stdout == before
 
 
