@@ -51,7 +51,8 @@ class Switch:
     def work(self):
         while not self.ended.wait(0.02):
             for name in self.cluster.nodes if self.cluster else ():
-                if os.path.exists(self.path(name + ".wanted")) and not os.path.exists(self.path(name + ".off")):
+                # In the opposite order, a release() between the two tests would look like a new request.
+                if not os.path.exists(self.path(name + ".off")) and os.path.exists(self.path(name + ".wanted")):
                     self.cluster.power_cut(name)
                     self.at[name] = now()
                     self.touch(name + ".off")
