@@ -143,7 +143,13 @@ class Server:
         def up():
             return self.machine.powered and os.path.exists("/proc/%d/root%s" % (self.machine.init_pid, BUS)) \
                 and self.sh("systemctl is-active dbus.service", check=False).returncode == 0
-        wait_for(up, timeout, "systemd is up on " + self.name, 0.05)
+        wait_for(up, timeout, lambda: "systemd is up on %s\n%s" % (self.name, self.describe_boot()), 0.05)
+
+    def describe_boot(self):
+        if not self.machine.powered:
+            return "the machine is off, or systemd has exited"
+        return self.sh("set +e; exec 2>&1; ps axo pid,stat,wchan,args; timeout 20 systemctl status dbus.socket dbus.service",
+                       check=False).stdout
 
     def sh(self, text, check=True, timeout=180):
         """Runs lines of shell as root would have typed them: stops at the first that fails."""
