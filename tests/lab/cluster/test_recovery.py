@@ -182,3 +182,18 @@ def test_node_that_keeps_losing_its_lease_is_reported(lab, cluster):
         lab.heal()
     assert wait_problem(c, "lease-unstable", node="alpha")["severity"] == "service-down"
     wait_cleared(c, "lease-unstable")
+
+
+def test_restarts_on_one_node_count_as_one_outage(lab, cluster):
+    """Each attempt is too short for a problem, and the resource is stopped between them."""
+    broken = Path(lab.directory, "broken")
+    app = program(lab, "app", "#!/bin/sh\nwhile sleep 3; do test ! -e %s || exit 1; done\n" % broken)
+    process = 'process app { command = "/bin/sh %s"  ready-after = 8s }' % app
+    c = cluster(timing=CALM, service=None, groups=[group_text("web", NODES, lab.floating(), 'restart = "16 in 5m"', first=process)])
+    c.start()
+    c.wait_group("web", "alpha")
+    broken.touch()
+    wait_for(lambda: "restart 10 of 16" in c["alpha"].log(), 120, c["alpha"].log)
+    assert c["alpha"].log().count("group-not-running (service-down)") == 1
+    broken.unlink()
+    wait_cleared(c, "group-not-running")

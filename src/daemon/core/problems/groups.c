@@ -196,21 +196,21 @@ static void raise_replica_problems(const struct core *core, int group, uint8_t p
         }
 }
 
-/* The cluster counts a group as started while its resources restart in place. That time is part of the outage. A
- * resource that stays failed has its own problem. */
-static void raise_restart_problem(const struct core *core, int group, const struct problem_sink *to)
+/* The cluster counts a group as started while its resources restart in place. That time, including the pauses
+ * between attempts, is part of the outage. A resource that stays failed has its own problem. */
+static bool is_restarting_here(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
+        const char *down = engine_is_restarting(core->engine, group) ? "starting stopping stopped failed"
+                                                                     : "starting stopping";
 
-        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
-                const char *state = engine_get_resource_view(core->engine, group, i).state;
-                if (config_resource_is_independent(&g->resource[i]) ||
-                    !text_has_word("starting stopping failed", state))
-                        continue;
-                raise_group_state_problem(core, group, GROUP_STARTING, &(struct state_reason){0}, to)
-                        ->confirmed &= strcmp(state, "failed") != 0;
-                return;
-        }
+        if (g->everywhere || !cluster_holds_group(core->cluster, g->id))
+                return false;
+        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++)
+                if (!config_resource_is_independent(&g->resource[i]) &&
+                    text_has_word(down, engine_get_resource_view(core->engine, group, i).state))
+                        return true;
+        return false;
 }
 
 /* Records that the group is down. A problem's own time begins again whenever its code changes or this node
@@ -263,10 +263,11 @@ static void raise_enabled_group_problems(struct core *core, int group, const str
                         has_been_down_for_long(core, group, to->now);
         else if (g->replicated && a)
                 raise_replica_problems(core, group, is_preparing ? a->from : a->owner, to);
-        if (state == GROUP_STARTED || is_preparing)
+        if (state == GROUP_STARTED && is_restarting_here(core, group))
+                raise_group_state_problem(core, group, GROUP_STARTING, &(struct state_reason){0}, to)
+                        ->confirmed |= has_been_down_for_long(core, group, to->now);
+        else if (state == GROUP_STARTED || is_preparing)
                 core->started[group].down_seen_at = INSTANT_LONG_AGO;
-        if (state == GROUP_STARTED && !g->everywhere && cluster_holds_group(core->cluster, g->id))
-                raise_restart_problem(core, group, to);
 }
 
 /* Examines a group that an operator has stopped. Such a group has a problem only if this node cannot stop
