@@ -68,6 +68,57 @@ static void test_records_prevent_failback(struct scenario_context *s)
         scenario_expect_other_holder(s, 0, BETA);
 }
 
+/* Leaves the group on beta, with a failure record for alpha and without a third node. */
+static void fail_over_to_last_node(struct scenario_context *s, uint8_t group)
+{
+        scenario_issue_command(s, COMMAND_STANDBY, 0, GAMMA, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
+        world_fail_group(s->w, ALPHA, group);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_holder(s, group, BETA);
+        world_reset_stats(s->w);
+}
+
+static void test_owner_out_of_service(struct scenario_context *s)
+{
+        fail_over_to_last_node(s, 0);
+        world_set_degraded(s->w, BETA, 0, true);
+        scenario_run_for(s, RECOVERY_TIME);
+        world_set_out_of_service(s->w, ALPHA, 0, true);
+        scenario_run_for(s, span_s(1));
+        world_set_out_of_service(s->w, BETA, 0, true);
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "the group moved although that could not help");
+        world_set_out_of_service(s->w, ALPHA, 0, false);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_owner_out_of_service_while_starts_fail(struct scenario_context *s)
+{
+        fail_over_to_last_node(s, 0);
+        set_starts_failing(s, 1U << ALPHA);
+        world_set_out_of_service(s->w, BETA, 0, true);
+        scenario_run_for(s, span_s(60));
+        scenario_expect(s, world_start_count(s->w, 0) <= 22, "the group was started %u times",
+                        world_start_count(s->w, 0));
+        set_starts_failing(s, 0);
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_owner_out_of_service_with_failed_dependent(struct scenario_context *s)
+{
+        fail_over_to_last_node(s, 1);
+        world_set_service_faults(s->w, ALPHA, (struct service_faults){.broken_groups = 1U << 1});
+        world_set_out_of_service(s->w, BETA, 0, true);
+        world_set_out_of_service(s->w, BETA, 1, true);
+        scenario_run_for(s, span_s(30));
+        scenario_expect_holder(s, 0, ALPHA);
+        scenario_expect(s, world_start_count(s->w, 0) == 1, "group0 was started %u times",
+                        world_start_count(s->w, 0));
+}
+
 static void test_nodes_take_turns(struct scenario_context *s)
 {
         fail_everywhere(s, 0, span_s(3));
@@ -239,6 +290,19 @@ const struct scenario scenarios_recovery[] = {
          RECOVERY_CONFIG(.replicated = 1), test_last_node_keeps_crashing},
         {"retry-keeps-records", "a failure record prevents a failback, but not a failover", RECOVERY_CONFIG(),
          test_records_prevent_failback},
+        {"retry-leaves-cut-off-node",
+         "a failure record does not keep a group on a node that serves no clients", RECOVERY_CONFIG(),
+         test_owner_out_of_service},
+        {"retry-database-leaves-cut-off-node",
+         "a failure record does not keep a database on a node that serves no clients",
+         RECOVERY_CONFIG(.replicated = 1), test_owner_out_of_service},
+        {"retry-continues-beside-cut-off-node",
+         "a group on a node that serves no clients is retried elsewhere, at a limited rate",
+         RECOVERY_CONFIG(), test_owner_out_of_service_while_starts_fail},
+        {"retry-dependent-leaves-cut-off-node",
+         "a failed dependent does not keep a group on a node that serves no clients",
+         RECOVERY_CONFIG(.constraints = CONSTRAINT_SAME_NODE),
+         test_owner_out_of_service_with_failed_dependent},
         {"retry-takes-turns", "slow failures on preferred nodes do not keep a group from a recovered node",
          RECOVERY_CONFIG(), test_nodes_take_turns},
         {"retry-last-node", "a group that keeps crashing on the last node is started again after 2 s",

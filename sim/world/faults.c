@@ -206,6 +206,12 @@ void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degra
         machine_report_eligibility(w, &w->machine[node], group);
 }
 
+void world_set_out_of_service(struct world *w, uint8_t node, uint8_t group, bool out_of_service)
+{
+        w->machine[node].out_of_service[group] = out_of_service;
+        world_set_degraded(w, node, group, out_of_service);
+}
+
 void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder)
 {
         for (struct machine *m = w->machine; m < w->machine + w->config.nodes; m++) {

@@ -352,6 +352,7 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
                                                       .not_ready = m->not_ready[g],
                                                       .partial = m->partial[g],
                                                       .links_down = m->links_down,
+                                                      .out_of_service = m->out_of_service[g],
                                                       .files_missing = m->backlog[g],
                                                       .text = m->not_ready[g]  ? "no carrier"
                                                               : m->degraded[g] ? "a check is down"

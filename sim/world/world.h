@@ -215,6 +215,8 @@ void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span l
 void world_set_verification(struct world *w, uint8_t node, enum verification verification);
 /* Sets whether a health check for the group fails on the node, so that other nodes are preferred. */
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded);
+/* Sets whether the node is degraded because it is cut off from the group's clients. */
+void world_set_out_of_service(struct world *w, uint8_t node, uint8_t group, bool out_of_service);
 /* Tells the running nodes that a cloud provider routes the group's addresses to `holder`. */
 void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder);
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A

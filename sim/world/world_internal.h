@@ -162,6 +162,7 @@ struct machine {
         uint32_t waiting;
         bool degraded[WORLD_GROUPS_MAX], not_ready[WORLD_GROUPS_MAX], backlog[WORLD_GROUPS_MAX];
         uint8_t partial[WORLD_GROUPS_MAX]; /* see world_set_addresses_missing() */
+        bool out_of_service[WORLD_GROUPS_MAX];
         bool links_down;
         bool lacks_storage;
         /* Random additional delay before the supervisor next releases the groups of an expired lease. */

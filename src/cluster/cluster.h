@@ -225,8 +225,9 @@ struct cluster_event {
         /* For CLUSTER_EV_ELIGIBILITY with `yes` false: the node lacks files that it needs before it can run
          * the group. */
         bool files_missing;
-        uint8_t partial; /* With `not_ready`: as in struct group_report. */
-        bool links_down; /* With `partial`: no heartbeat link is known to have a carrier. */
+        uint8_t partial;     /* With `not_ready`: as in struct group_report. */
+        bool out_of_service; /* Without `not_ready`: as in struct group_report. */
+        bool links_down;     /* With `partial`: no heartbeat link is known to have a carrier. */
         /* For CLUSTER_EV_ARBITER: the time of the request, read from the clock before any part of the request
          * was sent (rules 21 and 24). */
         instant requested_at;

@@ -99,8 +99,8 @@ struct group_ownership {
         char degraded_reason[160]; /* with `degraded`: why this node is degraded or cannot run the group */
         /* If `degraded` is set: the cause is that files of the group are missing on this node. */
         bool files_missing;
-        uint8_t partial; /* this and `links_down` are from the last CLUSTER_EV_ELIGIBILITY */
-        bool links_down;
+        uint8_t partial; /* this and the next two are from the last CLUSTER_EV_ELIGIBILITY */
+        bool links_down, out_of_service;
         enum verification verification;
         bool pinned;
         uint32_t kept; /* see group_report.kept */

@@ -187,6 +187,8 @@ struct group_report {
         /* Nonzero if the node is not ready only because it lacks some interfaces, and can serve the other
          * addresses: the number of addresses that it cannot serve, and PARTIAL_DEGRADED. Lower is better. */
         uint8_t partial;
+        /* The node is degraded and could start the group, but would serve no clients. Excludes `partial`. */
+        bool out_of_service;
         /* The group did not start under the last ended epoch (`sealed`), because another host uses its
          * address. */
         bool refused;

@@ -115,6 +115,7 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .epoch = t->epoch,
                 .sealed = t->sealed,
                 .degraded = t->degraded,
+                .out_of_service = t->out_of_service,
                 /* A node that is cut off from the others must not take their silence for a failure. */
                 .partial = t->links_down && arbiter_is_split_brain_possible(c) ? 0 : t->partial,
                 .start_failed = t->state == OWNERSHIP_STARTED ? t->announces_restart : t->start_failed,

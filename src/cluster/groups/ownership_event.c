@@ -65,7 +65,9 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
                          (partial && (!ownership->partial || ownership->links_down) && !event->links_down));
         bool same = ownership->degraded == degraded && ownership->not_ready == unable &&
                     !ownership->partial == !partial;
-        c->changed |= ownership->partial != partial;
+        bool out_of_service = degraded && !unable && event->out_of_service;
+        c->changed |= ownership->partial != partial || ownership->out_of_service != out_of_service;
+        ownership->out_of_service = out_of_service;
         ownership->partial = partial;
         ownership->links_down = event->links_down;
         if (regained && ownership->freezing.phase != FREEZE_NONE)

@@ -202,6 +202,16 @@ static uint64_t settled_provider_holder(const struct cluster *c, uint8_t g, cons
         return started ? ownership->provider_holder & 1ULL << a->owner : ownership->provider_holder;
 }
 
+static void add_node_conditions(const struct cluster *c, uint8_t g, uint8_t node, struct placement_query *q)
+{
+        const struct group_report *report = &c->facts[g][node].report;
+        bool self = is_self(c, node);
+
+        q->degraded[g] |= (uint64_t)(self ? c->ownership[g].degraded : report->degraded) << node;
+        q->out_of_service[g] |= (uint64_t)(self ? c->ownership[g].out_of_service : report->out_of_service)
+                                << node;
+}
+
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query)
 {
         struct placement_query *q = ret_query;
@@ -217,7 +227,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
                 const struct assignment *a = document_find_group_hinted(q->document, group->id, g);
-                q->stable[g] = 0;
+                q->stable[g] = q->degraded[g] = q->out_of_service[g] = 0;
                 q->provider_holder[g] = settled_provider_holder(c, g, a);
                 q->retried |= (uint64_t)(a && a->failed && retry_is_enabled(c, g)) << g;
                 q->last_tried[g] = c->tracking[g].retry.last_node;
@@ -225,6 +235,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                         q->eligibility[g][i] =
                                 (uint8_t)(node[i] == ELIGIBILITY_OK ? eligibility_for_group(c, g, a, i)
                                                                     : node[i]);
+                        add_node_conditions(c, g, i, q);
                         if (group->with && q->eligibility[g][i] == ELIGIBILITY_NOT_READY)
                                 q->unready |= (uint64_t)retry_is_enabled(c, g) << g;
                         q->partial[g][i] = q->eligibility[g][i] == ELIGIBILITY_PARTIAL

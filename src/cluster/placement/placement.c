@@ -231,6 +231,21 @@ enum eligibility placement_eligibility_for_groups(const struct placement_query *
         return worst;
 }
 
+/* Returns the union of the node masks of the groups in `unit`. */
+static uint64_t nodes_of_any_group(const uint64_t nodes[static CLUSTER_GROUPS_MAX], uint64_t unit)
+{
+        uint64_t found = 0;
+
+        for (; unit; unit &= unit - 1)
+                found |= nodes[__builtin_ctzll(unit)];
+        return found;
+}
+
+uint64_t placement_nodes_out_of_service(const struct placement_query *q, uint64_t unit)
+{
+        return nodes_of_any_group(q->out_of_service, unit);
+}
+
 /* Returns the node to which a cloud provider still routes the addresses of all groups in the mask `unit`, if
  * that node is degraded, and otherwise NODE_NONE. While the provider's API is down, all nodes are degraded,
  * and only this one can serve. */
@@ -280,12 +295,16 @@ static uint64_t with_dependents(const struct cluster_settings *s, uint64_t group
         return failed;
 }
 
+/* A node that is out of service is no better than one with a failure record. */
 static int best_rank(const struct placement_query *q, uint64_t groups)
 {
+        uint64_t out_of_service = placement_nodes_out_of_service(q, groups);
         int best = RANK_INELIGIBLE;
 
         for (uint8_t i = 0; i < q->settings->node_count; i++) {
                 int rank = eligibility_rank(placement_eligibility_for_groups(q, groups, i));
+                if (out_of_service & BIT(i) && rank < RANK_RETRY)
+                        rank = RANK_RETRY;
                 best = rank < best ? rank : best;
         }
         return best;
@@ -470,14 +489,16 @@ static uint8_t failback_target(const struct placement_context *ctx, const struct
 
 /* Returns the next node that may retry the groups, or NODE_NONE. The nodes take turns, so that a preferred
  * node that keeps failing cannot keep the groups from one that has recovered. */
-static uint8_t find_node_to_retry(const struct placement_context *s, const struct colocation_unit *u)
+static uint8_t find_node_to_retry(const struct placement_context *s, const struct colocation_unit *u,
+                                  uint64_t excluded)
 {
         const struct cluster_group *lead = &s->q->settings->group[u->main_group];
         const uint8_t *last = memchr(lead->node, s->q->last_tried[u->main_group], lead->node_count);
 
         for (size_t i = 0, first = last ? (size_t)(last - lead->node) + 1 : 0; i < lead->node_count; i++) {
                 uint8_t node = lead->node[(first + i) % lead->node_count];
-                if (placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_RETRY &&
+                if (!(excluded & BIT(node)) &&
+                    placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_RETRY &&
                     fits_without_displacing(s, u, node))
                         return node;
         }
@@ -535,6 +556,29 @@ static struct placement choose_stay_or_failback(const struct placement_context *
                                  : make_placement(u->owner, PLACEMENT_STAYS);
 }
 
+static uint8_t find_best_degraded_node(const struct placement_context *ctx, const struct colocation_unit *u)
+{
+        uint8_t holder = degraded_provider_holder(ctx->q, u->groups);
+
+        if (holder != NODE_NONE && fits_without_displacing(ctx, u, holder))
+                return holder;
+        if (u->rank == RANK_DEGRADED && fits_without_displacing(ctx, u, u->owner))
+                return u->owner;
+        return find_best_node(ctx, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
+}
+
+/* A node that is out of service gives way to one whose only defect is a failure record. */
+static struct placement choose_degraded_or_retry(const struct placement_context *ctx,
+                                                 const struct colocation_unit *u, uint8_t degraded)
+{
+        uint8_t node = placement_nodes_out_of_service(ctx->q, u->groups) & BIT(degraded)
+                               ? find_node_to_retry(ctx, u, nodes_of_any_group(ctx->q->degraded, u->groups))
+                               : NODE_NONE;
+
+        return node != NODE_NONE ? make_placement(node, PLACEMENT_RETRY)
+                                 : make_placement(degraded, PLACEMENT_DEGRADED_NODE);
+}
+
 static struct placement choose_node(const struct placement_context *ctx, const struct colocation_unit *u)
 {
         uint8_t node;
@@ -551,18 +595,13 @@ static struct placement choose_node(const struct placement_context *ctx, const s
         node = find_best_node(ctx, u, ELIGIBILITY_OK, fits_by_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DISPLACES_OTHERS);
-        node = degraded_provider_holder(ctx->q, u->groups);
-        if (node != NODE_NONE && fits_without_displacing(ctx, u, node))
-                return make_placement(node, PLACEMENT_DEGRADED_NODE);
-        if (u->rank == RANK_DEGRADED && fits_without_displacing(ctx, u, u->owner))
-                return make_placement(u->owner, PLACEMENT_DEGRADED_NODE);
-        node = find_best_node(ctx, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
+        node = find_best_degraded_node(ctx, u);
         if (node != NODE_NONE)
-                return make_placement(node, PLACEMENT_DEGRADED_NODE);
+                return choose_degraded_or_retry(ctx, u, node);
         node = find_best_partial_node(ctx, u);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_PARTIAL);
-        node = u->groups & ctx->q->retried ? find_node_to_retry(ctx, u) : NODE_NONE;
+        node = u->groups & ctx->q->retried ? find_node_to_retry(ctx, u, 0) : NODE_NONE;
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_RETRY);
         if (u->rank == RANK_NOT_READY && fits_without_displacing(ctx, u, u->owner))

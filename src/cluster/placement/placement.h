@@ -76,10 +76,15 @@ struct placement_query {
         uint64_t stable[CLUSTER_GROUPS_MAX];
         /* per group; bit i: a cloud provider still routes the group's addresses to node i */
         uint64_t provider_holder[CLUSTER_GROUPS_MAX];
+        /* per group; bit i: node i reports this condition, whether or not it has a failure record */
+        uint64_t degraded[CLUSTER_GROUPS_MAX], out_of_service[CLUSTER_GROUPS_MAX];
         uint64_t retried; /* the groups that have a failure record and allow retries */
         uint64_t unready; /* the linked groups that allow retries, and for which some node is not ready */
         uint8_t last_tried[CLUSTER_GROUPS_MAX]; /* for those groups, the node of the latest attempt */
 };
+
+/* Returns the nodes on which one of the groups in the mask `unit` would serve no clients. */
+uint64_t placement_nodes_out_of_service(const struct placement_query *q, uint64_t unit);
 
 enum placement_reason {
         PLACEMENT_DISABLED,           /* `haven stop` */

@@ -226,7 +226,7 @@ bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t g, bool 
         unsigned enough = group->policy.instances && !has_passed ? group->policy.instances : 1, better = 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = placement_eligibility_for_groups(&q, unit, i);
-                if (is_self(c, i))
+                if (is_self(c, i) || placement_nodes_out_of_service(&q, unit) & 1ULL << i)
                         continue;
                 /* An instance that is being retried proves nothing yet, and a degraded one is no better. */
                 if (group->everywhere ? p == ELIGIBILITY_OK && !has_record(group_assignment(c, g), i)

@@ -140,8 +140,8 @@ struct core {
                 bool failed_in_start;   /* a resource has failed since the latest start or resumption began */
                 /* bit i: the group keeps running although check i is down, because moving it cannot help */
                 uint8_t tolerated_checks;
-                uint8_t partial; /* this and `links_down` are from the last CLUSTER_EV_ELIGIBILITY */
-                bool links_down;
+                uint8_t partial; /* this and the next two are from the last CLUSTER_EV_ELIGIBILITY */
+                bool links_down, cut_off;
                 struct group_verification {
                         instant up_since; /* when all resources were last found up; 0 while they are not */
                         bool has_failed; /* a resource or check has failed, and the group has not recovered yet */

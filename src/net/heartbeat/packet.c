@@ -178,17 +178,20 @@ static void packet_decode_frozen_groups(struct reader *r, struct message *m, boo
         }
 }
 
+/* In SECTION_PARTIAL: no address is missing, but the sender would serve no clients. */
+#define PARTIAL_OUT_OF_SERVICE PARTIAL_DEGRADED
+
 static void packet_encode_partial_groups(struct writer *w, const struct message *m)
 {
         uint8_t *content = NULL;
 
         for (const struct group_report *h = m->group; h < m->group + m->group_count; h++) {
-                if (h->partial == 0)
+                if (h->partial == 0 && !h->out_of_service)
                         continue;
                 if (content == NULL)
                         content = writer_begin_field(w, SECTION_PARTIAL);
                 writer_put_u32(w, h->group);
-                writer_put_u8(w, h->partial);
+                writer_put_u8(w, h->out_of_service ? PARTIAL_OUT_OF_SERVICE : h->partial);
         }
         if (content != NULL)
                 writer_end_part(w, content);
@@ -199,8 +202,10 @@ static void packet_decode_partial_groups(struct reader *r, struct message *m, bo
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 struct group_report *h = find_group_report(m, reader_get_u32(r));
                 uint8_t partial = reader_get_u8(r);
-                *good = h && !h->partial && partial != 0;
-                if (*good)
+                *good = h && !h->partial && !h->out_of_service && partial != 0;
+                if (*good && partial == PARTIAL_OUT_OF_SERVICE)
+                        h->out_of_service = true;
+                else if (*good)
                         h->partial = partial;
         }
 }

@@ -592,6 +592,7 @@ struct engine_interfaces engine_get_interfaces(const struct engine *e, int group
                         found.has_other_obstacle = true;
                 } else if (resource_get_address(r)) {
                         found.served++;
+                        found.cut_off += r->cut_off;
                 }
         }
         return found;

@@ -260,7 +260,8 @@ bool engine_lacks_usable_data(const struct engine *e, int group);
 /* The required virtual IPs of a group on this node. */
 struct engine_interfaces {
         unsigned served;         /* The number of addresses whose interface has a carrier. */
-        unsigned missing;        /* The number of the other addresses. */
+        unsigned cut_off;        /* How many of those are cut off from their clients. */
+        unsigned missing;        /* The number of addresses without a carrier. */
         const char *text;        /* What the first of those lacks, or NULL. */
         bool has_other_obstacle; /* The node is ineligible for another reason too. */
 };

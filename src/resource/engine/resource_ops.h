@@ -199,6 +199,7 @@ struct resource {
         enum resource_freeze_state freeze_state;
         struct engine_epoch epoch;
         bool probe;
+        bool cut_off;    /* Clients cannot reach this virtual IP on this node. */
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
         /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
         bool less_preferred;

@@ -88,3 +88,19 @@ esac
     assert c.owner("web") == "beta"
     os.remove(slow)
     c.wait_group("web", "alpha")
+
+
+def test_a_failure_record_does_not_keep_the_address_from_the_only_working_node(lab, cluster):
+    checks = "check file { name = proxy  path = /run/proxy  everywhere = yes }\ncheck file { name = app  path = /run/app }\non-failure = move"
+    c = cluster(groups=[group_text("web", NODES, lab.floating(), checks)], watch=False)
+    for name in NODES:
+        for service in ("proxy", "app"):
+            set_working(c, name, service, True)
+    c.start()
+    c.wait_group("web", "alpha")
+    set_working(c, "alpha", "app", False)
+    c.wait_group("web", "beta")
+    wait_problem(c, "failure-recorded", node="alpha")
+    set_working(c, "alpha", "app", True)
+    set_working(c, "beta", "proxy", False)
+    c.wait_group("web", "alpha")

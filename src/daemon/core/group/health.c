@@ -85,6 +85,13 @@ static uint8_t rate_partial_service(const struct core *core, int group)
                          (degraded ? PARTIAL_DEGRADED : 0));
 }
 
+static bool are_all_addresses_cut_off(const struct core *core, int group)
+{
+        struct engine_interfaces own = engine_get_interfaces(core->engine, group);
+
+        return own.cut_off > 0 && own.cut_off == own.served;
+}
+
 static bool are_all_links_down(const struct core *core)
 {
         char name[VIP_IFNAME_SIZE];
@@ -107,6 +114,8 @@ void core_report_eligibility(struct core *core, int group, const char *text)
 
         r->partial = rate_partial_service(core, group);
         r->links_down = r->partial && are_all_links_down(core);
+        r->cut_off = are_all_addresses_cut_off(core, group);
+        bool out_of_service = r->cut_off || group_set_contains(&core->unserved, id);
         core_dispatch_event(
                 core, &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
                                               .group = (uint8_t)group,
@@ -114,6 +123,7 @@ void core_report_eligibility(struct core *core, int group, const char *text)
                                               .not_ready = unable,
                                               .partial = r->partial,
                                               .links_down = r->links_down,
+                                              .out_of_service = out_of_service,
                                               .files_missing = engine_lacks_usable_data(core->engine, group),
                                               .text = text});
 }
@@ -350,6 +360,10 @@ void core_health_update(struct core *core)
                 core_checks_update_tolerated(core, g);
                 core_update_retry_alerts(core, g);
                 update_partial_service(core, g);
+                /* The engine sends no report while another address keeps the node degraded. */
+                if (core->started[g].cut_off != are_all_addresses_cut_off(core, g))
+                        core_report_eligibility(core, g,
+                                                "clients might not reach all addresses of the group");
                 core_keep_update(core, g);
                 const struct problem *p = find_disqualifying_problem(core, g);
                 if (group_set_contains(&marks->disqualified, id) == (p != NULL))

@@ -117,8 +117,11 @@ static void on_address_event(void *user, struct address *a, enum address_event e
 
 static void on_reachability_changed(void *user, bool cut_off, const char *text)
 {
-        resource_report_phrase(
-                user, cut_off ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED, "%s", text);
+        struct resource *r = user;
+
+        r->cut_off = cut_off;
+        resource_report_phrase(r, cut_off ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
+                               "%s", text);
 }
 
 static struct address_routes routes_from_config(const struct config_resource *c)

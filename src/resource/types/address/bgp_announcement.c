@@ -188,6 +188,7 @@ static void on_daemon_report(void *user)
         char text[PROBLEM_TEXT_SIZE];
 
         track_route_export(b, instant_now());
+        b->r->cut_off = b->export_failed;
         if (!bgp_daemon_get_report(&b->client) || !find_pending_event(b, &event))
                 return;
         b->logged |= event == RESOURCE_EV_INFO;

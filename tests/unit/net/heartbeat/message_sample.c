@@ -194,8 +194,9 @@ static bool holds_equal(const struct group_report *a, const struct group_report 
 {
         return a->group == b->group && a->state == b->state && epoch_equal(a->epoch, b->epoch) &&
                epoch_equal(a->sealed, b->sealed) && a->degraded == b->degraded && a->partial == b->partial &&
-               a->refused == b->refused && a->start_failed == b->start_failed && a->freeze == b->freeze &&
-               a->migration == b->migration && epoch_equal(a->migration_epoch, b->migration_epoch);
+               a->out_of_service == b->out_of_service && a->refused == b->refused &&
+               a->start_failed == b->start_failed && a->freeze == b->freeze && a->migration == b->migration &&
+               epoch_equal(a->migration_epoch, b->migration_epoch);
 }
 
 static bool copies_equal(const struct replica_report *a, const struct replica_report *b)

@@ -181,6 +181,19 @@ static void partial_groups_are_sent_as_recorded(void **state)
         assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
 }
 
+static void groups_out_of_service_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-out-of-service.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.group[0].degraded = message.group[0].out_of_service = true;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back));
+}
+
 static void kept_connections_are_sent_as_recorded(void **state)
 {
         uint8_t golden[PACKET_BODY_MAX];
@@ -637,6 +650,7 @@ int main(void)
                 cmocka_unit_test(readiness_is_an_optional_field),
                 cmocka_unit_test(sync_candidates_are_sent_as_recorded),
                 cmocka_unit_test(partial_groups_are_sent_as_recorded),
+                cmocka_unit_test(groups_out_of_service_are_sent_as_recorded),
                 cmocka_unit_test(kept_connections_are_sent_as_recorded),
                 cmocka_unit_test(verifications_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
