@@ -388,7 +388,26 @@ static void test_move_to_provider_holder(struct scenario_context *s)
         scenario_expect(s, !epoch_equal(world_group_epoch(s->w, 0, 0), before), "the move was refused");
 }
 
+static void test_moved_group_leaves_degraded_holder(struct scenario_context *s)
+{
+        scenario_move_group(s, 0, 1);
+        world_report_provider_holder(s->w, 0, 1);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_holder(s, 0, 1);
+        world_reset_stats(s->w);
+        world_set_service_faults(s->w, 0, (struct service_faults){.start_delay = span_s(3)});
+        world_set_degraded(s->w, 1, 0, true);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 0, 0);
+        scenario_expect(s, world_start_count(s->w, 0) == 1, "group0 was started %u times",
+                        world_start_count(s->w, 0));
+}
+
 const struct scenario scenarios_placement[] = {
+        {"moved-group-leaves-degraded-holder",
+         "an earlier move does not bring a group back to a degraded node that still has its cloud addresses",
+         {.nodes = 3, .remote_start = true},
+         test_moved_group_leaves_degraded_holder},
         {"move-to-provider-holder",
          "a group can be moved to a degraded node only if a cloud provider routes its addresses there",
          {.nodes = 3, .remote_start = true},

@@ -342,10 +342,26 @@ void leader_fail_over_group(struct cluster *c, uint8_t g, uint8_t to, enum place
         freeze_record_successor(c, g, a, former);
 }
 
+/* A degraded node is a valid target of `haven move` while a cloud provider routes the addresses to it. An earlier
+ * move would therefore bring back a group that is leaving such a node. */
+static void end_move_to_degraded_holder(struct cluster *c, uint8_t g, uint8_t node)
+{
+        bool remote = false, degraded = false;
+
+        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
+                uint8_t o = (uint8_t)__builtin_ctzll(unit);
+                remote |= c->settings->group[o].remote_start;
+                degraded |= cluster_group_report(c, node, o).degraded;
+        }
+        if (remote && degraded)
+                clear_move_target(c, g, node);
+}
+
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
 {
         const struct assignment *now = group_assignment(c, g);
 
+        end_move_to_degraded_holder(c, g, now->owner);
         if (!peer_has_released(c, now->owner, g, now->owner_boot, now->epoch)) {
                 if (now->from != NODE_NONE)
                         return; /* rule 16: one switchover at a time */
