@@ -262,13 +262,15 @@ static void update_data_marker_file(struct data_context *d)
                         data_invalidate_replica(d);
         } else if (w->committed && !epoch_is_none(w->epoch) &&
                    (newer || d->observed.data != DATA_REPLICA_VERIFIED)) {
+                static int last_result;
                 int r = data_marker_write(&d->settings, &d->persistent, w);
 
                 if (r == 0)
                         d->observed.data = DATA_REPLICA_VERIFIED;
-                else
+                else if (r != last_result)
                         log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARKER_FILE,
                                   data_error_text(-r));
+                last_result = r;
         }
 }
 
