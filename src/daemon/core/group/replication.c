@@ -55,7 +55,9 @@ static struct replica_placement get_replica_placement(const struct core *core, u
         if (a && a->owner == core->self && a->from != NODE_NONE && a->from != core->self &&
             cluster_group_state_on_node(core->cluster, group, a->from, instant_now()) == GROUP_STARTED &&
             what_if_is_switchover(core->cluster, group, a->from)) {
+                struct replica_report source = cluster_replica_report(core->cluster, group, a->from);
                 p.switchover = a->epoch;
+                p.is_dropped = source.requested && !(source.requested & 1ULL << core->self);
                 p.primary_is_leaving = core_node_state(core, a->from, instant_now()) == NODE_LEAVING;
         }
         if (!epoch_is_none(p.switchover) || (view && view->unresponsive))

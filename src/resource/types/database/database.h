@@ -34,6 +34,7 @@ struct replica_placement {
          * switchover to this node or while the local server is unresponsive, and is false at other times. */
         bool has_alternative;
         bool primary_is_leaving; /* havend is shutting down on the source of `switchover`. */
+        bool is_dropped; /* The source of `switchover` asks to remove this replica from the synchronous set. */
 };
 
 struct engine;

@@ -8,6 +8,9 @@
 /* The longest time that a switchover waits for the replica to catch up. It must be less than 90 s, because
  * during a shutdown havend waits only that long for its groups to begin stopping. */
 #define CATCH_UP_TIMEOUT span_s(60)
+/* The limit if the primary has lost this replica. Its commits then wait, because the synchronous set cannot change
+ * during a switchover. A former primary needs a few seconds to reconnect as a replica. */
+#define DROPPED_TIMEOUT span_s(5)
 
 #define WAITING_FOR_SLOTS                                                                                    \
         "the primary keeps serving, because this replica has no synchronized copy of a failover slot"
@@ -32,7 +35,8 @@ static void handle_catch_up_timeout(struct replica_switchover *s, struct resourc
         const struct data_observed_state *is = &resource_get_replica_view(r)->status;
         bool lacks_slots = is->awaits_slots && !is->behind;
         const char *declined =
-                lacks_slots
+                placement->is_dropped ? "has stopped replicating, so the switchover is canceled"
+                : lacks_slots
                         ? "has no synchronized copy of a failover slot, so the switchover is canceled; see 'haven health'"
                         : "did not catch up with the primary in time, so the switchover is canceled";
 
@@ -73,8 +77,9 @@ void replica_switchover_check_catch_up(struct replica_switchover *s, struct reso
         if (r->ineligible || s->caught_up)
                 return;
         s->caught_up = epoch_equal(is->caught_up, s->epoch);
+        span limit = placement->is_dropped && placement->has_alternative ? DROPPED_TIMEOUT : CATCH_UP_TIMEOUT;
         if (!s->caught_up && s->primary_is_waiting &&
-            span_between(s->since, instant_now()).us > span_min(r->config.start_timeout, CATCH_UP_TIMEOUT).us)
+            span_between(s->since, instant_now()).us > span_min(r->config.start_timeout, limit).us)
                 handle_catch_up_timeout(s, r, placement);
 }
 

@@ -1,4 +1,5 @@
 """Role changes of both database engines: a primary that hangs or is only busy, and switchovers that are checked first."""
+import concurrent.futures
 import contextlib
 import signal
 import sys
@@ -255,17 +256,36 @@ def test_an_error_that_follows_the_primary_does_not_move_it_back_and_forth(reque
                      "the group stays on alpha", timeout=120)
 
 
-@BOTH
-def test_a_switchover_to_a_replica_that_cannot_catch_up_stops_nothing(request, lab, engine):
-    db = Database(request, lab, engine, "start-timeout = 10s", {"innodb_lock_wait_timeout": 3600} if engine == "mariadb" else {})
-    server, epoch = db.server("alpha"), db.group()["epoch"]
-    if engine == "postgresql":
+def block_replay(db):
+    if db.engine == "postgresql":
         db.sql("beta", "select pg_wal_replay_pause()")
         db.sql("alpha", "insert into customers values ('late')")
     else:
         # A prepared transaction holds its locks without a session that could be ended.
         db.sql("beta", "set sql_log_bin = 0; xa start 'x'; insert into customers values ('x'); xa end 'x'; xa prepare 'x'")
         db.sql("alpha", "set session binlog_format = statement; update customers set name = 'late'")
+
+
+@BOTH
+def test_a_switchover_to_a_replica_that_hangs_does_not_hold_up_commits(request, lab, engine):
+    db = Database(request, lab, engine, "hang-timeout = 10m", {"innodb_lock_wait_timeout": 3600} if engine == "mariadb" else {})
+    server = db.server("alpha")
+    block_replay(db)
+    with db.written(), concurrent.futures.ThreadPoolExecutor() as pool:
+        move = pool.submit(db.c.haven, "move", GROUP, "beta", check=False)
+        wait_for(lambda: db.group()["node"] == "beta", 30, "the switchover has begun", 0.1)
+        db.signal_all("beta", signal.SIGSTOP)
+        wait_for(lambda: "has stopped replicating" in db.c["beta"].log(), 40, db.c["beta"].log)
+        assert move.result().returncode != 0
+    db.signal_all("beta", signal.SIGCONT)
+    assert (db.server("alpha"), db.group()["node"]) == (server, "alpha")
+
+
+@BOTH
+def test_a_switchover_to_a_replica_that_cannot_catch_up_stops_nothing(request, lab, engine):
+    db = Database(request, lab, engine, "start-timeout = 10s", {"innodb_lock_wait_timeout": 3600} if engine == "mariadb" else {})
+    server, epoch = db.server("alpha"), db.group()["epoch"]
+    block_replay(db)
     with db.written():
         refused = db.c.haven("move", GROUP, "beta", check=False)
         assert refused.returncode != 0 and "did not take it over" in refused.stderr, refused
