@@ -26,7 +26,8 @@ def three(lab, cluster):
 
 def wait_replicating(d, name):
     def replicates():
-        return "replicating from" in d.c.haven("status", node=name, check=False).stdout
+        status = d.c[name].status()
+        return status and any(copy["node"] == name and "replicating from" in copy["text"] for copy in status["groups"][0]["copies"])
     wait_for(replicates, 180, lambda: d.c.haven("status", node=name, check=False).stdout, 0.3)
 
 
