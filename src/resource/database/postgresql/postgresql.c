@@ -425,6 +425,10 @@ static void inspect_server(struct data_context *d)
                 if (!was)
                         d->observed.role =
                                 was_left_running_as_primary(d) ? DATA_ROLE_PRIMARY : DATA_ROLE_STARTING;
+                /* Data that the status has offered for the group's first start must remain a valid choice. */
+                if (d->previous.data == DATA_REPLICA_UNVERIFIED && pg->position == 0 &&
+                    !data_state_node_ever_had_data(&d->persistent))
+                        d->observed.data = DATA_REPLICA_UNVERIFIED;
                 d->inspection.unresponsive = true;
                 pg->state.responsive = false;
                 return;

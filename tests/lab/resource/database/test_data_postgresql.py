@@ -298,6 +298,23 @@ def test_chosen_data_is_marked_only_with_its_promotion(group):
     alpha.until("leads", role="leader", epoch=g.epoch, data="marked")
 
 
+def test_existing_data_can_be_chosen_while_its_server_starts(group):
+    g = group("alpha", "beta")
+    alpha = g.nodes["alpha"]
+    as_postgres(PROGRAMS + "/initdb", "-D", alpha.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
+    by_hand(alpha, "start")
+    alpha.ask("create database shop")
+    by_hand(alpha, "stop")
+    with open(os.path.join(alpha.data, "postgresql.conf"), "a") as f:
+        f.write("pre_auth_delay = 60\n")  # The server does not respond.
+    g.start()
+    alpha.until("is found", data="found")
+    wait_for(alpha.server, WAIT, alpha.story)
+    for _ in range(2):
+        alpha.want("follow")
+        assert alpha.until("is starting", role="starting")["data"] == "found"
+
+
 def test_existing_server_is_taken_over(group):
     """One that runs since before haven, with a database of its own, starts again once, and keeps what is its."""
     g = group("alpha", "beta")
