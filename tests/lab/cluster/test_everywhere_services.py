@@ -91,7 +91,9 @@ esac
 
 
 def test_a_failure_record_does_not_keep_the_address_from_the_only_working_node(lab, cluster):
-    checks = "check file { name = proxy  path = /run/proxy  everywhere = yes }\ncheck file { name = app  path = /run/app }\non-failure = move"
+    checks = """check file { name = proxy  path = /run/proxy  everywhere = yes }
+                check file { name = app  path = /run/app }
+                on-failure = move"""
     c = cluster(groups=[group_text("web", NODES, lab.floating(), checks)], watch=False)
     for name in NODES:
         for service in ("proxy", "app"):
