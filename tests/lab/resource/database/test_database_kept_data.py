@@ -59,7 +59,7 @@ class Site(Pair):
                       "tar -xf base.tar -C {0}; tar -xf pg_wal.tar -C {0}/pg_wal; tar -xf [0-9]*.tar -C {2}; chown -R postgres: {0} {2}"
                 .format(self.data, self.backup, self.space) if self.postgresql else
                 # haven inspects the directory several times during the pause, and must not create it again.
-                "set -e; rm -r {0}; sleep 2; test ! -e {0}; cp -a {1} {0}; chown -R mysql: {0}".format(self.data, self.backup))
+                "set -e; rm -rf {0}; sleep 2; test ! -e {0}; cp -a {1} {0}; chown -R mysql: {0}".format(self.data, self.backup))
 
     def lose_table(self, node):
         self.sh(node, "rm %s/%s" % (self.space, self.file.split("/", 2)[2]) if self.postgresql else "rm %s/%s" % (self.data, self.file))
