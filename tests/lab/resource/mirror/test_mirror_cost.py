@@ -63,6 +63,7 @@ def test_appends_renames_and_attributes_copy_no_content(cluster, fs):
     s.c.machine("alpha").kill(s.c.machine("alpha").pids("python3"), 9)
     s.c.power_on("beta")
     s.wait_alike("alpha")
+    s.wait_replicated("alpha", time.monotonic())  # Until an append is on disk, its undo record is a second link to the file.
     assert os.path.getsize(primary) > 17 * MIB
     assert s.sh("beta", "stat -c '%i %h' access.log.1").split() == [inodes.split()[0], "1"]
     assert not s.quarantined("beta")

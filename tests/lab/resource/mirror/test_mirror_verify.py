@@ -103,7 +103,7 @@ def test_verify_finds_and_repairs_damage_on_every_node(cluster):
     good["dir/moved"] = good.pop("moved")
     wait_files(s, "alpha", good)
     assert s.wait_alike("alpha") == good
-    assert s.sh("beta", "stat -c %a mode") == "640\n"
+    wait_for(lambda: s.sh("beta", "stat -c %a mode") == "640\n", PATIENCE, "the replica has the new mode")
 
     # The same after a switchover to the node with the damage.
     corrupt(s, "beta", "mode")
