@@ -12,9 +12,10 @@
 
 #include <string.h>
 
-/* A node's eligibility for a group. Placement chooses a ELIGIBILITY_OK node, or a ELIGIBILITY_DEGRADED node
- * if there is no better one, then an ELIGIBILITY_PARTIAL node, and an ELIGIBILITY_RETRY node last. If all nodes that could run the group are
- * ELIGIBILITY_NOT_READY, the group waits until one of them is ready. */
+/* A node's eligibility for a group. Placement chooses an ELIGIBILITY_OK node, or an ELIGIBILITY_DEGRADED node
+ * if there is no better one, then an ELIGIBILITY_PARTIAL node, and an ELIGIBILITY_RETRY node last. However, a
+ * node that is out of service gives way to one whose only defect is a failure record (rule V1). If all nodes
+ * that could run the group are ELIGIBILITY_NOT_READY, the group waits until one of them is ready. */
 enum eligibility {
         ELIGIBILITY_OK,
         ELIGIBILITY_OFFLINE,
