@@ -333,21 +333,21 @@ def test_rebuild_and_adopt(start):
 def test_a_copy_waits_for_a_backup_and_keeps_its_scratch_server(start):
     c = start()
     alpha = c.machine("alpha")
-
-    def back_up_slowly():
-        while ask(alpha, "select @@clone_max_data_bandwidth")[0][0]:
-            ask(alpha, "clone local data directory '/mnt/backup'")
-            alpha.run("rm", "-r", "/mnt/backup")
-
+    os.mkdir(alpha.path("/mnt/backups"))
+    alpha.add_disk("/mnt/backups", mib=400)
+    os.chmod(alpha.path("/mnt/backups"), 0o777)
     ask(alpha, "set global clone_max_data_bandwidth = 1")
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        backup = pool.submit(back_up_slowly)
-        rebuild = pool.submit(c.haven, "database", "rebuild", GROUP, "beta", timeout=2 * PATIENCE)
+        backup = pool.submit(ask, alpha, "clone local data directory '/mnt/backups/first'")
+        wait(c, lambda: os.path.exists(alpha.path("/mnt/backups/first/ibdata1")), "the backup begins")
+        alpha.run("fsfreeze", "-f", "/mnt/backups")  # The backup lasts until its disk is thawed.
         try:
+            ask(alpha, "set global clone_max_data_bandwidth = 0")
+            rebuild = pool.submit(c.haven, "database", "rebuild", GROUP, "beta", timeout=2 * PATIENCE)
             wait(c, lambda: rebuild.done() or "until alpha has finished another copy" in copies(c["beta"])["beta"]["text"], "beta waits")
             assert not rebuild.done(), rebuild.result()
         finally:
-            ask(alpha, "set global clone_max_data_bandwidth = 0")
+            alpha.run("fsfreeze", "-u", "/mnt/backups")
         backup.result()
         rebuild.result()
     assert said(c, "beta", "cannot copy") == 0
