@@ -194,6 +194,6 @@ def test_restarts_on_one_node_count_as_one_outage(lab, cluster):
     c.wait_group("web", "alpha")
     broken.touch()
     wait_for(lambda: "restart 10 of 16" in c["alpha"].log(), 120, c["alpha"].log)
-    assert c["alpha"].log().count("group-not-running (service-down)") == 1
+    assert sum(c[name].log().count("group-not-running (service-down)") for name in NODES) == 1  # The leader logs it.
     broken.unlink()
     wait_cleared(c, "group-not-running")
