@@ -94,6 +94,12 @@ def test_a_failover_during_an_upload_lacks_only_that_file(cluster):
     assert film in s.quarantined("alpha").values()
 
 
+def remove_rate_limit(s):
+    s.c.reconfigure(s.c.text.replace("rate = 100K", ""))
+    for name in s.names:
+        s.c[name].haven("reload")
+
+
 def test_a_link_does_not_pass_a_large_file_of_its_release(cluster):
     s = Site(cluster, settings="rate = 100K  loss = 10m")
     s.sh("alpha", "mkdir 1; echo old >1/app; ln -s 1 current")
@@ -102,7 +108,7 @@ def test_a_link_does_not_pass_a_large_file_of_its_release(cluster):
     s.wait_text("beta", "% copied")
     write_and_await(s, "order")
     assert s.sh("beta", "cat current/app") == "old\n"
-    s.c.reconfigure(s.c.text.replace("rate = 100K", ""))
+    remove_rate_limit(s)
     s.wait_identical("alpha")
 
 
@@ -118,7 +124,7 @@ def test_the_first_copy_shows_its_progress_and_the_remaining_time(cluster):
     wait_for(lambda: percent("alpha") and percent("beta"), PATIENCE, s.texts)
     first = percent("alpha")
     wait_for(lambda: percent("alpha") > first, PATIENCE, s.texts)
-    s.c.reconfigure(s.c.text.replace("rate = 100K", ""))
+    remove_rate_limit(s)
     s.wait_alike("alpha")
     wait_for(lambda: "copied" not in s.texts(), PATIENCE, s.texts)
 
