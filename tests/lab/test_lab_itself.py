@@ -45,6 +45,7 @@ def wait_ping(sender, address):
     wait_for(lambda: ping(sender, address), 30, "%s reaches %s" % (sender.name, address))
 
 
+@pytest.mark.timing
 def test_the_client_sees_an_outage_as_long_as_it_was(pair):
     a, b, client, watcher = pair
     prober = Prober(client, ADDRESS)

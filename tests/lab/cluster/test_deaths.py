@@ -33,6 +33,7 @@ def epoch(c, group="web"):
     return next(g["epoch"] for g in c.running()[0].status()["groups"] if g["name"] == group)
 
 
+@pytest.mark.timing
 def test_a_power_cut_moves_the_group_and_its_service(pair, prober):
     c = pair(service="process", timing=OWN)
     client = prober(c.address)
@@ -57,6 +58,7 @@ def test_a_power_cut_of_the_standby_changes_nothing(pair):
     assert c.watcher.none_held(c.address, cut, now()) == 0
 
 
+@pytest.mark.timing
 def test_the_first_node_comes_back_and_so_does_the_group(pair, prober):
     c = pair(service="process")
     client = prober(c.address)
@@ -83,6 +85,7 @@ def test_without_failback_the_group_stays(pair):
     assert c.watcher.none_held(c.address, back, now()) == 0
 
 
+@pytest.mark.timing
 def test_a_killed_core_is_not_noticed_by_the_service(pair, prober):
     c = pair(service="process", timing=NO_DEATH)
     client = prober(c.address)

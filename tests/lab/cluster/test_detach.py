@@ -158,6 +158,7 @@ def test_a_file_system_stays_mounted(servers, switch, disk):  # noqa: F811
 
 
 @pytest.mark.parametrize("gate", ["try", "off"])
+@pytest.mark.timing
 def test_a_split_while_detached(cluster, lab, prober, gate):
     nodes = ["alpha", "beta", "gamma"]
     c = cluster(nodes=3, timing={**CALM, "gate": gate}, arbiter="none", service=None, groups=[
@@ -294,6 +295,7 @@ def test_the_watchdog_is_disarmed_and_armed_again(cluster, lab):
     assert c["alpha"].log().count("it resets this machine after") == 2
 
 
+@pytest.mark.timing
 def test_refusals_change_nothing(cluster, lab, prober):
     c = cluster(timing=CALM, service="process")
     c.start()

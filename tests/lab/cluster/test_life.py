@@ -8,6 +8,7 @@ from lab import now, tool, wait_for
 from lab.haven import OWN, group_text, havend_program
 
 
+@pytest.mark.timing
 def test_a_node_that_is_told_to_end_hands_over_first(pair, prober):
     c = pair(service="process")
     client = prober(c.address)
@@ -129,6 +130,7 @@ def test_more_nodes_and_groups_than_two(cluster):
 
 
 @pytest.mark.parametrize("step", [3600, -3600])
+@pytest.mark.timing
 def test_a_stepped_wall_clock_moves_nothing(cluster, prober, step):
     """CLOCK_REALTIME has no namespace. Every process of haven on alpha reads it through lab-wallclock, which the test
     sets off; the events show that it did."""

@@ -3,6 +3,8 @@ import ipaddress
 import os
 import re
 
+import pytest
+
 from lab import now, wait_for
 from lab.haven import group_text, haven_program
 from lab.tools import run
@@ -130,6 +132,7 @@ def test_a_node_lets_go_of_hundreds_of_addresses_by_itself(cluster):
     raise AssertionError("the supervisor did it: " + c["alpha"].log()[-2000:])
 
 
+@pytest.mark.timing
 def test_a_thousand_addresses_go_and_come_back(cluster):
     """Sixty-four groups move at once, and the nodes go on hearing each other: no turn of a core's loop lasts for long."""
     groups = ["group g%d {\n    nodes = {alpha, beta}\n%s}\n" % (g, "".join(

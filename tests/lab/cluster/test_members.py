@@ -2,6 +2,8 @@
 import re
 import shutil
 
+import pytest
+
 from lab import now, wait_for
 from lab.haven import CALM, OWN
 
@@ -24,6 +26,7 @@ def wait_timing(c, text):
     wait_for(lambda: set(timings(c).values()) == {text}, 15, lambda: "%s; now: %s" % (text, timings(c)))
 
 
+@pytest.mark.timing
 def test_dead_changes_while_everything_runs(cluster, prober):
     c = cluster(nodes=3, service="process", arbiter="none")
     c.start()
@@ -77,6 +80,7 @@ def test_what_cannot_change_live_is_refused_with_the_way_to_do_it(pair):
     assert epochs(c) == held
 
 
+@pytest.mark.timing
 def test_a_nodes_own_address_changes_while_everything_runs(pair, prober):
     """First on a node with a second cable; then on all, where the new network is the only one that stays."""
     c = pair()  # each time another core has to be there within the lease
@@ -129,6 +133,7 @@ def told(c, subject, text):
     return any(subject in ("", e["subject"]) and text in e["text"] for node in c.running() for e in node.events())
 
 
+@pytest.mark.timing
 def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, prober):
     c = cluster(nodes=["beta", "gamma", "alpha"], service="process", arbiter="none", timing={"start-wait": "1s", **CALM})
     # alpha is to come later: its name sorts before the others, so that no number may follow from the order

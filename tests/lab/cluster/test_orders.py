@@ -19,6 +19,7 @@ def group(status, name="web"):
     return next(g for g in status["groups"] if g["name"] == name)
 
 
+@pytest.mark.timing
 def test_a_planned_move_is_short(pair, prober):
     c = pair(service="process")
     client = prober(c.address)
@@ -127,6 +128,7 @@ def test_stop_holds_over_a_restart_until_start(pair):
     c.wait_group("web", "alpha")
 
 
+@pytest.mark.timing
 def test_standby_empties_a_node_and_online_gives_it_back(pair, prober):
     c = pair()
     client = prober(c.address)

@@ -39,6 +39,7 @@ def pytest_configure(config):
     # a polite kill of the test run must clean up as Ctrl-C does
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     config.addinivalue_line("markers", "memory: the lab's directory is in memory, for databases (lab/sweep.py says why)")
+    config.addinivalue_line("markers", "timing: asserts a short outage or duration, and runs while no compiler does")
 
 
 def pytest_addoption(parser):

@@ -128,6 +128,7 @@ def two_clients(c, lab):
 
 
 @pytest.mark.parametrize("how", ["stopped", "frozen"])
+@pytest.mark.timing
 def test_a_node_that_stands_still_answers_nobody_once_another_has_started(pair, lab, how):
     """Its nodes do not hear each other either, so that only the lease keeps alpha from answering."""
     c = pair(groups=both_families(), timing=DEAD)
@@ -225,6 +226,7 @@ def test_without_a_gate_the_wait_keeps_both_from_answering(pair, lab):
     c.wait_group("web", "beta")
 
 
+@pytest.mark.timing
 def test_a_killed_core_loses_no_packet(pair, lab):
     """The next core puts its own gate in the place of the old one, and fills it first."""
     c = pair(groups=both_families(), timing=NO_DEATH)
@@ -409,6 +411,7 @@ def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab, e
 
 @needs_tcx
 @pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
+@pytest.mark.timing
 def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
     c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
     alpha = c["alpha"]
@@ -481,6 +484,7 @@ def test_required_and_not_there_no_address_is_taken(cluster):
     assert any("gate = require" in e["text"] for e in c["alpha"].events())
 
 
+@pytest.mark.timing
 def test_a_reload_puts_it_in_place_and_takes_it_away(pair, lab):
     c = pair(groups=both_families(), timing=NO_DEATH)
     needs_gate(c)

@@ -2,6 +2,8 @@
 import os
 import re
 
+import pytest
+
 from lab import now, wait_for
 from lab.haven import haven_program, run
 from lab.witness import Witness
@@ -69,6 +71,7 @@ def nothing_was_lost(c, begin):
     assert c.watcher.none_held(c.address, begin, now()) == 0
 
 
+@pytest.mark.timing
 def test_the_key_of_a_running_pair_is_changed_and_nobody_is_missed(cluster, prober):
     c = cluster(arbiter="none", service="process")
     keys = with_keys(c)

@@ -21,6 +21,7 @@ def refused(c, name):
     return {r["reason"]: r["count"] for r in c[name].status()["refused"]}
 
 
+@pytest.mark.timing
 def test_one_of_two_links_cut_changes_nothing(pair, prober):
     c = pair()
     client = prober(c.address)

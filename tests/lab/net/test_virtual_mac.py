@@ -123,6 +123,7 @@ def test_a_hung_node_neither_sends_nor_receives_with_the_mac_address(lab, cluste
     wait_for(lambda: macvlans(alpha) == {macvlan: False}, 30, "alpha's macvlan goes down")
 
 
+@pytest.mark.timing
 def test_restarts_and_a_deleted_interface(lab, cluster):
     c, client = started(cluster, NO_DEATH), lab.add_client()
     alpha = c["alpha"]

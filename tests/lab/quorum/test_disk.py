@@ -72,6 +72,7 @@ def test_the_leader_of_a_split_that_dies_is_followed(cluster):
     assert {r["kind"] for r in records if "kind" in r} == {"renewal"}, "both have led by the disk's vote"
 
 
+@pytest.mark.timing
 def test_a_power_cut_moves_the_group(cluster, prober):
     c = disk_pair(cluster, link=True, timing=OWN)
     client = prober(c.address)
@@ -174,6 +175,7 @@ def test_a_core_killed_while_the_disk_decides_is_not_noticed(cluster):
     assert c.watcher.none_held(c.address, before, now()) == 0
 
 
+@pytest.mark.timing
 def test_a_node_is_replaced_beside_the_disk_while_the_other_runs_on(cluster, prober):
     """The area has room for more numbers than the pair has; who went keeps its own."""
     c = cluster(nodes=["beta", "gamma", "alpha"], service="process", arbiter="none", timing=DEAD)
