@@ -10,7 +10,6 @@
 Whatever a test leaves running, and however it ends, is gone after it. The addresses of a haven cluster are guarded:
 a second holder fails the test, unless it asked for an allowance."""
 import os
-import shutil
 
 import pytest
 
@@ -53,8 +52,6 @@ def cluster(request, lab):
 @pytest.fixture
 def servers(request, lab):
     """servers(nodes=2, units=..., ...) -> lab.server.Servers; at the end of the test its guard is asked."""
-    if not shutil.which("systemctl"):
-        pytest.skip("there is no systemd here")
     yield from cluster_maker(request, lab, Servers)
 
 

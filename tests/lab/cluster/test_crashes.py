@@ -26,8 +26,9 @@ def test_restarted_core_has_real_time_priority_while_it_loads(cluster, lab):
     c["alpha"].program = programs + "/havend"
     c.start()
     policy = os.sched_getscheduler(c["alpha"].pid("core"))
-    if policy & ~os.SCHED_RESET_ON_FORK != os.SCHED_RR:
+    if c.machine("alpha").run("chrt", "--rr", "1", "true", check=False).returncode != 0:
         pytest.skip("real-time priority is unavailable")
+    assert policy & ~os.SCHED_RESET_ON_FORK == os.SCHED_RR
     os.remove(programs + "/haven-core")
     with open(programs + "/haven-core", "w", encoding="ascii") as f:
         f.write("#!/bin/sh\nexec sleep 600\n")  # A program that never sets its own priority.

@@ -27,9 +27,7 @@ import shutil
 import subprocess
 import tempfile
 
-import pytest
-
-from . import sweep
+from . import host, sweep
 from .clock import wait_for
 from .haven import NAMES, Cluster, Node
 from .tools import build, run
@@ -76,6 +74,7 @@ class Server:
     """Made with its power on; lab.power_cut(server.machine) and lab.power_on(server.machine) are the rest."""
 
     def __init__(self, lab, name, number, var=None):
+        host.require_systemd()
         self.lab, self.name = lab, name
         self.root = os.path.join(lab.directory, name + "-disk")
         self.furnish()
@@ -244,11 +243,8 @@ class Servers(Cluster):
         super().configure(name, text)
 
     def start(self, wait=True, timeout=30):
-        try:
-            for server in self.server.values():
-                server.wait_up()
-        except (RuntimeError, TimeoutError) as error:
-            pytest.skip("systemd does not come up in namespaces here: %s" % error)
+        for server in self.server.values():
+            server.wait_up()
         for server in self.server.values():
             server.sh("systemctl daemon-reload\n" + self.prepare)
         super().start(wait, timeout)

@@ -11,6 +11,7 @@ import pytest
 from lab import Asker, Prober, now, wait_for
 from lab.gate import CLSACT_ONLY, HAS_TCX, in_clsact, in_tcx
 from lab.haven import NO_DEATH, group_text, havend_program
+from lab.host import require_packet_filters
 from lab.probe import LATE
 from lab.tools import run
 from test_upgrade import install, programs, release
@@ -42,9 +43,8 @@ def gate_of(c, name):
 
 
 def needs_gate(c):
+    require_packet_filters()
     gate = gate_of(c, "alpha")
-    if gate["state"] == "impossible":
-        pytest.skip("no lease gate on this machine: " + gate["text"])
     assert gate["state"] == "in-force", gate
     for node in c.nodes.values():
         wait_settled(node)

@@ -7,6 +7,7 @@ import pytest
 from lab import now, wait_for
 from lab.haven import CALM, NO_DEATH
 from lab.health import wait_healthy
+from lab.host import require_packet_filters
 from lab.probe import Prober
 from lab.tools import run
 
@@ -34,12 +35,11 @@ while True:
 
 
 def started(cluster, timing=None):
+    require_packet_filters()
     c = cluster(arbiter="none", groups=[GROUP], timing=timing or CALM, watch=False)
     for machine in c.machines():
         machine.run("sysctl", "-w", "net.ipv4.conf.all.rp_filter=1")
     c.start(wait=False)
-    if wait_for(c["alpha"].status, 30, "alpha answers")["gate"]["state"] == "impossible":
-        pytest.skip("the kernel does not permit the eBPF lease filter")
     c.wait_well()
     c.move_when_fit("web", "alpha")
     return c

@@ -9,6 +9,7 @@ from lab import wait_for
 from lab.gate import CLSACT_ONLY
 from lab.haven import NO_DEATH, group_text, haven_program
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
+from lab.host import require_packet_filters
 from lab.switch import Switch
 from lab.tools import run, tool
 
@@ -170,9 +171,8 @@ def test_an_interface_without_the_lease_filter_is_reported(cluster, gate, code):
     beta.run("ip", "link", "add", "old0", "type", "veth", "peer", "name", "old1")
     beta.run("tc", "qdisc", "add", "dev", "old1", "ingress")
     c["beta"].wrap = CLSACT_ONLY
+    require_packet_filters()
     c.start()
-    if c["alpha"].status()["gate"]["state"] == "impossible":
-        pytest.skip("the kernel does not permit the eBPF lease filter")
     assert "old1" in wait_problem(c, code, node="beta")["cause"]
     beta.run("ip", "link", "del", "old0")
     wait_cleared(c, code)

@@ -57,12 +57,9 @@ def c(servers):
     made = servers(groups=None)
     made.reconfigure(re.sub(r"(?m)^ *key = .*\n", "", made.text))
     shutil.rmtree(made.server["beta"].root + "/etc/haven")
-    try:
-        for server in made.server.values():
-            server.wait_up()
-            server.sh("systemctl daemon-reload")
-    except (RuntimeError, TimeoutError) as error:
-        pytest.skip("systemd does not come up in namespaces here: %s" % error)
+    for server in made.server.values():
+        server.wait_up()
+        server.sh("systemctl daemon-reload")
     return made
 
 

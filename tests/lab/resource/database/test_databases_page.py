@@ -96,11 +96,8 @@ def play(request, monkeypatch):
         "scp -p /etc/haven/key witness:/etc/haven/shop.key": copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = Play(lab)
-        try:
-            for server in made.server.values():
-                server.wait_up()
-        except (RuntimeError, TimeoutError) as error:
-            pytest.skip("systemd does not come up in namespaces here: %s" % error)
+        for server in made.server.values():
+            server.wait_up()
         yield made
 
 

@@ -29,8 +29,9 @@ def test_without_ipvs_a_group_fails_on_each_node_and_is_stuck_on_none(cluster, l
         return group["state"] == "started" or {"alpha", "beta"} <= set(group["failed_on"].replace(",", " ").split())
 
     c.wait_status(tried, "it has been tried on both")
-    if "started" in seen:
+    if os.path.exists("/proc/net/ip_vs"):  # The attempt has loaded the module, if there is one.
         pytest.skip("this kernel has IPVS")
+    assert "started" not in seen
     assert "blocked" not in seen, "what was never set up need not be taken away"
     for node in c.nodes.values():
         assert "the kernel does not support IPVS" in node.haven("lvs").stdout

@@ -70,11 +70,8 @@ def play(request, monkeypatch):
     monkeypatch.setattr(test_quickstart, "PAGE", PAGE)
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep")) as lab:
         made = Play(lab)
-        try:
-            for server in made.server.values():
-                server.wait_up()
-        except (RuntimeError, TimeoutError) as error:
-            pytest.skip("systemd does not come up in namespaces here: %s" % error)
+        for server in made.server.values():
+            server.wait_up()
         yield made
 
 
