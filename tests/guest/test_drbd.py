@@ -170,7 +170,8 @@ def test_a_storm_loses_no_row(request):
 def test_a_power_cut_loses_nothing_and_the_old_one_comes_back(pair, rows):
     owner, other = pair.roles()
     rows.wait_more(pair.story)
-    pair.guests[owner].kill()
+    with pair.lab.replication_held(pair.guests[owner]):
+        pair.guests[owner].kill()
     pair.wait_on(other)
     rows.wait_more(pair.story)
 

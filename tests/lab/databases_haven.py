@@ -212,14 +212,18 @@ class DatabaseStorm(Storm):
         servers = {pid: parent for pid, (parent, program, _) in node.machine.processes().items() if program == self.program}
         return [pid for pid, parent in servers.items() if parent not in servers]
 
+    def crash(self, node, pids):
+        with self.lab.replication_held_in_turn(node.machine):
+            node.machine.kill(pids)
+
     def server_killed(self, node):
-        node.machine.kill(self.server(node))
+        self.crash(node, self.server(node))
 
     def backend_killed(self, node):
         """As the kernel does when memory is short: PostgreSQL starts all the others anew."""
         pids = node.machine.pids(self.program)
         if pids:
-            node.machine.kill([self.random.choice(pids)])
+            self.crash(node, [self.random.choice(pids)])
 
     def follower_killed(self, node):
         owner = self.cluster.owner(GROUP)

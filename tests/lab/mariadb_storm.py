@@ -131,7 +131,8 @@ class MariaDBStorm(DatabaseStorm):
 
     def all_power_cut(self, node):
         """`node` boots first, and may be alone long enough for the cluster to decide without the other."""
-        self.cluster.power_cut_all()
+        with self.lab.replication_held_in_turn(*self.cluster.machines()):
+            self.cluster.power_cut_all()
 
         def boot():
             self.cluster.power_on(node.name)

@@ -111,7 +111,8 @@ class MySQLStorm(DatabaseStorm):
 
     def all_power_cut(self, node):
         """`node` boots first, and may be alone long enough for the cluster to decide without the others."""
-        self.cluster.power_cut_all()
+        with self.lab.replication_held_in_turn(*self.cluster.machines()):
+            self.cluster.power_cut_all()
 
         def boot():
             self.cluster.power_on(node.name)

@@ -110,6 +110,10 @@ class DrbdStorm(SharedStorm):
         except TimeoutError:
             pass  # it waits for the disk, and ends when that goes on
 
+    def power_cut(self, node):
+        with self.lab.replication_held_in_turn(node.machine):
+            return super().power_cut(node)
+
     def data_killed(self, node):
         node.kill("haven-data")
 
@@ -179,11 +183,11 @@ class DrbdStorm(SharedStorm):
 
     SINGLE = [SharedStorm.machine_frozen, SharedStorm.core_killed, SharedStorm.all_killed, SharedStorm.database_killed, data_killed,
               disconnected, taken_down]
-    KINDS = SINGLE + [SharedStorm.power_cut, SharedStorm.power_cut, SharedStorm.machine_frozen, SharedStorm.supervisor_killed,
+    KINDS = SINGLE + [power_cut, power_cut, SharedStorm.machine_frozen, SharedStorm.supervisor_killed,
                       SharedStorm.left, SharedStorm.nodes_apart, SharedStorm.alone, SharedStorm.clients_away, SharedStorm.lossy,
                       SharedStorm.moved, SharedStorm.moved, SharedStorm.standby, replaced, follower_cut, copy_link_cut, one_way, disk_full,
                       disk_lost, two_at_once, all_power_cut]
-    SURVIVABLE = SharedStorm.SURVIVABLE + [SharedStorm.all_killed, SharedStorm.supervisor_killed]
+    SURVIVABLE = SharedStorm.SURVIVABLE + [power_cut, SharedStorm.all_killed, SharedStorm.supervisor_killed]
 
     def mend(self):
         """Nobody comes to look: only a machine without power gets it back."""

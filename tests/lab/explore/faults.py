@@ -26,6 +26,9 @@ class Action:
     def awake(self):
         return [self.site.nodes[name] for name in self.nodes if self.site.is_awake(name)]
 
+    def replication_held_in_turn(self):
+        return self.site.lab.replication_held_in_turn(*map(self.site.c.machine, self.nodes))
+
     def begin(self):
         pass
 
@@ -43,7 +46,8 @@ class Power(Action):
     name, weight, targets, variants = "power", 8, ANY_NODES, (0, 15, -15)
 
     def begin(self):
-        self.site.power_cut(*self.nodes)
+        with self.replication_held_in_turn():
+            self.site.power_cut(*self.nodes)
 
     def end(self):
         for i, name in enumerate(self.nodes[::-1] if self.variant < 0 else self.nodes):
@@ -207,8 +211,10 @@ class Crash(Action):
         return workload.name != "director"
 
     def begin(self):
-        for node in self.awake():
-            node.machine.kill(self.workload.pids(node.machine), signal.SIGTERM if self.variant == "terminated" else signal.SIGKILL)
+        victims = {node: self.workload.pids(node.machine) for node in self.awake()}
+        with self.replication_held_in_turn() if self.workload.is_replicated else contextlib.nullcontext():
+            for node, pids in victims.items():
+                node.machine.kill(pids, signal.SIGTERM if self.variant == "terminated" else signal.SIGKILL)
 
 
 class Hang(Crash):

@@ -12,8 +12,12 @@ the network; the other end, its switch port, is in the switch room. Network numb
     one way           cut_way(a, b)        b does not hear a, a hears b
     gateway gone      cut_gateway(net)     the ping target does not answer, to anybody or to one node
     lossy             lossy(net, percent)  drops frames at random, on one network or on all
+    replica behind    replication_held()   no TCP passes between nodes just before another fault
 """
+import contextlib
+import itertools
 import tempfile
+import time
 
 from . import sweep
 from .clock import now
@@ -22,9 +26,12 @@ from .machine import Machine
 from .rtnl import Rtnl
 from .tools import run
 
+# Seconds. After a whole second, haven may continue without the replica, and then rightly refuses to promote it.
+HOLD = 0.5
 RULES = """
 table bridge lab {
     set apart { type ifname . ifname; }
+    set held { type ifname . ifname; }
     set silent { type ifname; }
     set nogateway { type ifname; }
     chain lossy { }
@@ -33,6 +40,7 @@ table bridge lab {
         iifname @silent drop
         oifname @silent drop
         iifname . oifname @apart drop
+        iifname . oifname @held meta l4proto tcp drop
         jump lossy
     }
     chain input { type filter hook input priority 0; iifname @silent drop; iifname @nogateway drop; }
@@ -60,6 +68,7 @@ class Lab:
         self.outages = {}  # (machine, network) -> [[from, until or None]]: no traffic passes at all
         self.stopping = []  # called before the machines go: watcher, prober
         self.before_plug = []  # called before a machine is reached again: who watches it catches up
+        self.holds = itertools.cycle([True, False])
         self.late = Late(self)
         self.room = self.prefix + "switch"
         run("ip", "netns", "add", self.room)
@@ -207,6 +216,23 @@ class Lab:
                 only, larger_than, round(percent * 10) - 1)
             if percent else ""))
         return now()
+
+    @contextlib.contextmanager
+    def replication_held(self, *machines):
+        """No TCP passes between these machines and the other nodes, from HOLD seconds before the body until its end. Heartbeats and
+        clients are not affected. The body injects a power cut or a crash. Otherwise a replica is so rarely behind that even
+        asynchronous replication loses nothing."""
+        ports = {(self.port(a, net), self.port(b, net)) for a in machines for b in self.nodes if a is not b for net in a.address}
+        self.nft("".join('add element bridge lab held { "%s" . "%s", "%s" . "%s" }\n' % (a, b, b, a) for a, b in ports))
+        try:
+            time.sleep(HOLD)
+            yield
+        finally:
+            self.nft("flush set bridge lab held\n")
+
+    def replication_held_in_turn(self, *machines):
+        """Holds replication back at the first call and then at every second one."""
+        return self.replication_held(*machines) if next(self.holds) else contextlib.nullcontext()
 
     def heal(self):
         """Undoes every cut, silence and loss; machines without power stay so."""

@@ -142,7 +142,8 @@ class Storm:
         return self.cluster[owner if owner and self.random.random() < 0.6 else self.random.choice(names)]
 
     def power_cut(self, node):
-        self.cluster.power_cut(node.name)
+        with self.lab.replication_held_in_turn(node.machine):
+            self.cluster.power_cut(node.name)
         return lambda: self.cluster.power_on(node.name)
 
     def all_killed(self, node):

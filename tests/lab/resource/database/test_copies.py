@@ -192,7 +192,8 @@ def test_a_power_cut_loses_no_acknowledged_row(copies):
     d = copies()
     d.wait_current()
     with d.written(clients=3) as writer:
-        d.c.power_cut("alpha")
+        with d.lab.replication_held(d.c.machine("alpha")):
+            d.c.power_cut("alpha")
         d.c.wait_group("db", "beta")
         writer.wait_commit()
         d.power_on("alpha")
@@ -251,7 +252,9 @@ def test_a_server_that_is_killed_comes_back_by_itself(copies):
     d = copies(nodes=2)
     d.wait_current()
     with d.written() as writer:
-        d.c.machine("alpha").kill(d.c.machine("alpha").pids("postgres"))
+        alpha = d.c.machine("alpha")
+        with d.lab.replication_held(alpha):
+            alpha.kill(alpha.pids("postgres"))
         writer.wait_commit()
         d.wait_current()
     assert all(not g["failed_on"] for g in d.c["alpha"].status()["groups"]), "nobody is to blame"
@@ -446,7 +449,8 @@ def test_mariadb_moves_and_survives(copies):
         wait_for(lambda: returns() > before, 60, "beta's copy counts again")
         d.wait_current()
         owner = d.c.owner("db")
-        d.c.power_cut(owner)
+        with d.lab.replication_held(d.c.machine(owner)):
+            d.c.power_cut(owner)
         writer.wait_commit()
         d.power_on(owner)
         d.wait_current()

@@ -29,7 +29,8 @@ def served(lab, engine, synchronous):
 
 def fail_over(lab, pair, writer):
     start = now()
-    lab.power_cut(pair.machine("alpha"))
+    with lab.replication_held(pair.machine("alpha")):
+        lab.power_cut(pair.machine("alpha"))
     pair.promote("beta")
     pair.take("beta")
     first = writer.wait_commit()

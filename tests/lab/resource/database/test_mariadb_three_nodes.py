@@ -36,7 +36,8 @@ def test_the_third_node_replaces_a_synchronous_replica_in_standby(three):
     with d.written():
         d.c.haven("standby", synchronous)
         d.wait_current("alpha", third)
-        d.c.power_cut("alpha")
+        with d.lab.replication_held(d.c.machine("alpha")):
+            d.c.power_cut("alpha")
         d.c.wait_group("db", node=third)
 
 

@@ -128,7 +128,8 @@ def test_handover_switchover_and_failover(start):
             writer.wait_commit(timeout=60)
             wait_synchronous(c)
         assert (said(c, "alpha", COPIED), said(c, "beta", COPIED)) == (0, 1), "a switchover needs no copy"
-        c.power_cut("alpha")
+        with c.lab.replication_held(alpha):
+            c.power_cut("alpha")
         c.wait_group(GROUP, "beta", timeout=60)
         writer.wait_commit(timeout=60)
         c.power_on("alpha")

@@ -86,7 +86,8 @@ class PostgreSQLStorm(DatabaseStorm):
     def all_power_cut(self, node):
         """The first node has started its server when the next one boots."""
         order = self.random.sample(list(self.cluster.nodes), len(self.cluster.nodes))
-        self.cluster.power_cut_all()
+        with self.lab.replication_held_in_turn(*self.cluster.machines()):
+            self.cluster.power_cut_all()
 
         def boot():
             for name in order:

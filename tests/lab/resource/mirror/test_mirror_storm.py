@@ -112,19 +112,21 @@ class MirrorStorm:
         self.reboot(self.primary, when_healthy=True)
 
     def reboot(self, name, when_healthy=False):
-        with self.lasting(name, when_healthy):
+        with self.lasting(name, when_healthy), self.lab.replication_held_in_turn(self.c.machine(name)):
             self.c.power_cut(name)
         self.c.power_on(name)
 
     def power_cut_of_all(self):
-        self.c.power_cut_all()
+        with self.lab.replication_held_in_turn(*self.c.machines()):
+            self.c.power_cut_all()
         for name in self.random.sample(self.site.names, len(self.site.names)):
             self.c.power_on(name)
             self.last_a_while()
 
     def kill(self):
         machine = self.c.machine(self.random.choice([self.primary, self.replica()]))
-        machine.kill(machine.pids(self.random.choice(["haven-mirror", "haven-core"])))
+        with self.lab.replication_held_in_turn(machine):
+            machine.kill(machine.pids(self.random.choice(["haven-mirror", "haven-core"])))
 
     def freeze_of_haven_mirror(self):
         machine = self.c.machine(self.random.choice([self.primary, self.replica()]))
