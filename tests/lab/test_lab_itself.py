@@ -1,5 +1,6 @@
 """The lab measures what it says it measures: known faults with known lengths."""
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -237,6 +238,27 @@ def test_a_wait_ends_however_busy_the_computer_is(monkeypatch):
     monkeypatch.setattr(clock, "held_up", now)  # all the time
     with pytest.raises(TimeoutError, match="not within 0.1 s: a miracle"):
         wait_for(lambda: False, 0.1, "a miracle", exactly=True)
+
+
+SLOW_WAITS = """from lab import clock, now, wait_for
+def wait(monkeypatch, delay):
+    monkeypatch.setattr(clock, "held_up", delay)
+    monkeypatch.setattr(clock, "own_delay", lambda: 0)
+    for limit in 0.01, 600, 0.02:
+        wait_for(iter([0, 0, 0, 0, 1]).__next__, limit, "the fifth probe")
+def test_idle(monkeypatch):
+    wait(monkeypatch, lambda: 0)
+def test_busy(monkeypatch):
+    wait(monkeypatch, lambda: 2 * now())
+"""
+
+
+def test_exceeded_limits_fail_a_test_unless_the_computer_was_busy(tmp_path):
+    (tmp_path / "test_slow.py").write_text(SLOW_WAITS)
+    output = run("env", "-i", "PYTHONPATH=" + os.path.dirname(__file__), sys.executable, "-m", "pytest", "-v", "--tb=native",
+                 "-p", "lab.fixtures", str(tmp_path), check=False)
+    assert "test_idle FAILED" in output and "test_busy PASSED" in output
+    assert re.search(r"test_slow.py:6 took \S+ s, limit 0.01 s; test_slow.py:6 took \S+ s, limit 0.02 s", output)
 
 
 def test_a_havend_that_cannot_start_fails_the_test_without_a_timeout(cluster):

@@ -10,7 +10,8 @@ PAUSE = 0.02
 RESTS = 4  # times as long as a look took: most looks start programs, and who waits leaves the processor to others
 REST_MOST = 0.5
 LEAST = 60  # seconds that everybody waits who does not say `exactly`: patience costs nothing where all is well
-OVERDUE = []  # (seconds, of how many, where): waits that ended well, and later than was thought
+OVERDUE = []  # (seconds without the CPU delay, limit, where) of the waits that exceeded their limit; fixtures.py fails their test
+METERS = []  # the Late of each lab that exists
 
 
 def now():
@@ -26,6 +27,15 @@ def held_up(where=COMPUTER):
         return 0.0
 
 
+def own_delay():
+    """The seconds for which this thread has waited for a CPU so far, or 0 if the kernel does not count them."""
+    try:
+        with open("/proc/thread-self/schedstat", encoding="ascii") as f:
+            return int(f.read().split()[1]) / 1e9
+    except OSError:
+        return 0.0
+
+
 def caller():
     """The line of the test that waits, as FILE:LINE."""
     frame = sys._getframe(2)
@@ -36,11 +46,12 @@ def caller():
 
 def wait_for(condition, timeout, what, pause=PAUSE, exactly=False):
     """Waits until condition() is true and returns its value; TimeoutError names `what` (text, or a function). `timeout` is
-    how long it may take at most where nothing else runs: who waited longer is told at the end of all tests, and fails after
-    LEAST, a busy computer after three times as long. `exactly`: what is given up then, such as a command, or a bound that
-    somebody has set. Between two looks lies `pause`, and more after a look that took long; a shorter pause than usual is kept as
+    the limit, which does not count the time that the test and its machines waited for a CPU. A wait that exceeds the limit continues,
+    and the test fails at its end. The wait gives up after LEAST, or with `exactly` after `timeout`; on a busy computer after up to three
+    times as long. Between two looks lies `pause`, and more after a look that took long; a shorter pause than usual is kept as
     it is. If a daemon of the test has failed (daemons.py), the wait ends at once with its output."""
-    start, before = now(), held_up()
+    start, before, own_before = now(), held_up(), own_delay()
+    unmet_at = start  # the last time at which the condition is known to have been false
     end = start + (timeout if exactly else max(timeout, LEAST))
     while True:
         began = now()
@@ -48,9 +59,12 @@ def wait_for(condition, timeout, what, pause=PAUSE, exactly=False):
         value = condition()
         looked = now()
         if value:
-            if looked > start + timeout:
-                OVERDUE.append((looked - start, timeout, caller()))
+            if unmet_at > start + timeout:
+                delay = max((late.measured(start, unmet_at) for late in METERS), default=held_up() - before) + own_delay() - own_before
+                if unmet_at - start - delay > timeout:
+                    OVERDUE.append((unmet_at - start - delay, timeout, caller()))
             return value
+        unmet_at = began
         if failure:
             raise failure
         if looked > end and looked > end + 2 * min(end - start, held_up() - before):

@@ -34,7 +34,23 @@ class Cost:
             terminalreporter.write_line("seed: HAVEN_SEED=%d %s" % (number, test))
 
 
+class Limits:
+    """Fails a test whose waits, or those of its fixtures' setup, have exceeded their limits."""
+
+    def __init__(self):
+        self.earlier = 0
+
+    def pytest_runtest_logstart(self):
+        self.earlier = len(clock.OVERDUE)
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_call(self):
+        overruns = ["%s took %.1f s, limit %g s" % (where, spent, limit) for spent, limit, where in clock.OVERDUE[self.earlier:]]
+        assert not overruns, "waits exceeded their limits, not counting the CPU delay: " + "; ".join(overruns)
+
+
 def pytest_configure(config):
+    config.pluginmanager.register(Limits())
     config.pluginmanager.register(Cost())
     # a polite kill of the test run must clean up as Ctrl-C does
     signal.signal(signal.SIGTERM, signal.default_int_handler)

@@ -3,7 +3,7 @@ import bisect
 import os
 import threading
 
-from .clock import COMPUTER, held_up, now
+from .clock import COMPUTER, METERS, held_up, now
 
 EACH = 0.05  # seconds between two looks
 MOST = 0.8  # of a span: however busy the computer is, five times the time allowed is never in order
@@ -19,6 +19,7 @@ class Late:
         self.ends = threading.Event()
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
+        METERS.append(self)
         lab.stopping.append(self.stop)
 
     def run(self):
@@ -38,12 +39,17 @@ class Late:
         self.times.append(at)
 
     def stop(self):
+        METERS.remove(self)
         self.ends.set()
         self.thread.join()
 
-    def between(self, start, end):
+    def measured(self, start, end):
         """Seconds of start..end in which something on one of the machines wanted a CPU and had none."""
         first = max(0, bisect.bisect_right(self.times, start) - 1)
         last = min(len(self.sums), len(self.times)) - 1
         last = min(last, bisect.bisect_left(self.times, end))
-        return min(self.sums[last] - self.sums[first], MOST * max(0.0, end - start))
+        return self.sums[last] - self.sums[first]
+
+    def between(self, start, end):
+        """The part of that delay which may be subtracted from an outage."""
+        return min(self.measured(start, end), MOST * max(0.0, end - start))
